@@ -67,7 +67,7 @@ impl HookRunner {
     /// Notes a failed run, and returns its answer.
     pub(crate) fn failed(&self, hook: &str, trigger: &Trigger, failure: Failure) -> Answer {
         if let Trigger::Synchronization(bindings) = trigger {
-            self.packages.data().failed_synchronizations.insert(hook, bindings);
+            self.packages.synchronizations.note_failure(hook, bindings);
         }
         match self.packages.current() {
             Ok(package) => {

@@ -35,9 +35,6 @@ pub(crate) mod render;
 pub(crate) mod reply;
 pub(crate) mod test_case;
 
-/// Objects that are remembered as written by lifecycle hooks.
-const WRITTEN_OBJECTS_MAX: usize = 10_000;
-
 /// What a run is checked against, and what is stored of it.
 pub(crate) struct RunOptions {
     pub(crate) rules: OperationRules,
@@ -121,9 +118,7 @@ pub(crate) async fn run(
     let reads = ran.guest.exchanges.iter().filter(|it| it.request.reads_cluster()).count();
     locked(&runner.env.meter).of_hook(hook).reads += reads as u64;
     if matches!(ran.input.trigger, Trigger::Lifecycle(_)) {
-        let written = &mut runner.packages.data().written_by_hooks;
-        let room = WRITTEN_OBJECTS_MAX.saturating_sub(written.len());
-        written.extend(ran.results.iter().map(|(operation, _)| operation.target.clone()).take(room));
+        runner.packages.revisions.note_written(ran.results.iter().map(|(operation, _)| operation.target.clone()));
     }
     let is_outage = ran.is_outage;
     let (record, verdict) = ran.record();

@@ -1,38 +1,37 @@
 //! The loaded package of an application, and its values.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use barbless_domain::application::Intent;
 use barbless_domain::application::status::Publication;
-use barbless_domain::attachment::Resolved;
 use barbless_domain::declaration::Hook;
 use barbless_domain::event::Failure;
 use barbless_domain::grant::{Grant, Permission};
 use barbless_domain::hook::HookDeclaration;
-use barbless_domain::identity::ObjectRef;
 use barbless_domain::operation::managers::HookManagers;
 use barbless_domain::package::chart::CHART;
 use barbless_domain::package::{Package, PackageSource};
 use barbless_domain::reason::Code;
+use barbless_domain::release::ReleaseIdentity;
 use barbless_domain::release::adoption::{inherited_values, value_pointers, without_helm_values};
-use barbless_domain::release::incomplete::FailedSynchronizations;
 use barbless_domain::release::object_names::ObjectNames;
-use barbless_domain::release::transition::Transition;
-use barbless_domain::release::{Plan, ReleaseIdentity};
-use barbless_domain::run::facts::{RevisionFailure, RevisionPlan};
 use barbless_domain::values::{Computed, Patches, Values, digest};
 use barbless_sandbox::Prepared;
 use serde_json::Value;
 use tokio::sync::Semaphore;
 
 use self::attachments::{AttachedAs, Attachments};
+use self::findings::LoadFindings;
 use self::jq::Filters;
+use self::revision_notes::RevisionNotes;
+use self::synchronizations::Synchronizations;
 use super::environment::library::Loan;
 use super::environment::{Environment, locked};
 use super::gate::{Gate, PlanOrigin};
 
 pub(crate) mod attachments;
+mod findings;
 pub(crate) mod hold;
 pub(crate) mod jq;
 mod link;
@@ -41,9 +40,11 @@ mod process_options;
 pub(crate) mod provisional;
 pub(crate) mod renamed;
 pub(crate) mod requirements;
+mod revision_notes;
 pub(crate) mod settings;
 pub(crate) mod settings_bindings;
 pub(crate) mod subcharts;
+mod synchronizations;
 pub(crate) mod transition;
 pub(crate) mod unrecorded;
 pub(crate) mod values;
@@ -55,6 +56,9 @@ pub(crate) struct Packages {
     env: Arc<Environment>,
     gate: Arc<Gate>,
     data: Mutex<PackageData>,
+    pub(crate) findings: LoadFindings,
+    pub(crate) revisions: RevisionNotes,
+    pub(crate) synchronizations: Synchronizations,
     /// Held from the check of a run's values until they are committed, operations included. No operation is applied for a
     /// run whose values another hook has made invalid meanwhile.
     pub(crate) committing: tokio::sync::Mutex<()>,
@@ -64,8 +68,9 @@ pub(crate) struct Packages {
     pub(crate) jq: Arc<Semaphore>,
 }
 
+/// The packages and their values have one lock, because an activation replaces both.
 #[derive(Default)]
-pub(crate) struct PackageData {
+struct PackageData {
     fetched: Option<PackageSource>,
     candidate: Option<Arc<LoadedPackage>>,
     current: Option<Arc<LoadedPackage>>,
@@ -73,7 +78,7 @@ pub(crate) struct PackageData {
     released_settings: Value,
     /// The values of the adopted Helm release; they lie beneath `spec.settings`.
     helm_values: serde_json::Map<String, Value>,
-    pub(crate) values: Option<Values>,
+    values: Option<Values>,
     /// What hooks of an earlier process set: as the release record or the Secret of unrecorded values has it.
     recorded: Patches,
     /// What hooks have set and the values do not have yet, because they wait for settings that are valid.
@@ -81,22 +86,9 @@ pub(crate) struct PackageData {
     /// What the Secret of unrecorded values should have.
     unsaved: unrecorded::SecretContent,
     /// The documents of the last apply that ended well.
-    pub(crate) applied: Option<Computed>,
-    /// The attachments that were last found to lack an approval.
-    pub(crate) unapproved: Option<Arc<[Resolved]>>,
+    applied: Option<Computed>,
     /// Whether the values are those of the release that the application takes over from a renamed one.
-    pub(crate) continues_renamed: bool,
-    /// When the load of a package without hooks found no release record. The next plan takes it.
-    pub(crate) found_no_records_at: Option<tokio::time::Instant>,
-    /// The last change of the release's version or settings.
-    pub(crate) transition: Transition,
-    /// The plan that `beforeApply` hooks read.
-    pub(crate) next_revision: Option<(RevisionPlan, Arc<Plan>)>,
-    /// The failure that `onFailure` hooks read.
-    pub(crate) failed_revision: Option<RevisionFailure>,
-    /// The objects that lifecycle hooks have written since the last successful apply.
-    pub(crate) written_by_hooks: BTreeSet<ObjectRef>,
-    pub(crate) failed_synchronizations: FailedSynchronizations,
+    continues_renamed: bool,
 }
 
 impl Packages {
@@ -106,32 +98,80 @@ impl Packages {
         HookManagers::new(hook, current.iter().flat_map(LoadedPackage::all_hooks).map(|(_, it)| it.name()))
     }
 
-    /// Forgets the synchronization runs of earlier bindings.
-    pub(crate) fn begin_synchronizations(&self, intent: &Intent) {
-        let package = self.current();
-        let hooks = package.iter().flat_map(|it| it.all_hooks()).map(|(_, it)| &it.declaration);
-        let state = FailedSynchronizations::at_start(hooks, &intent.input.requests.skip_hooks);
-        self.data().failed_synchronizations = state;
-    }
-
     pub(crate) fn new(env: Arc<Environment>, gate: Arc<Gate>) -> Self {
         Self {
             env,
             gate,
             data: Mutex::default(),
+            findings: LoadFindings::default(),
+            revisions: RevisionNotes::default(),
+            synchronizations: Synchronizations::default(),
             committing: tokio::sync::Mutex::default(),
             unrecorded: tokio::sync::Mutex::default(),
             jq: Arc::new(Semaphore::new(1)),
         }
     }
 
-    pub(crate) fn data(&self) -> MutexGuard<'_, PackageData> {
+    fn data(&self) -> MutexGuard<'_, PackageData> {
         locked(&self.data)
     }
 
     /// The active package. It is a bug if an effect needs one and there is none.
     pub(crate) fn current(&self) -> Result<Arc<LoadedPackage>, Failure> {
         self.data().current.clone().ok_or_else(|| Code::InternalError.failure("no package is active"))
+    }
+
+    /// Asks the values a question, if there are any yet. They are locked meanwhile.
+    pub(crate) fn read_values<T>(&self, read: impl FnOnce(&Values) -> T) -> Option<T> {
+        self.data().values.as_ref().map(read)
+    }
+
+    /// The same, unless they are made of defaults in place of settings that are not valid.
+    pub(crate) fn read_valid_values<T>(&self, read: impl FnOnce(&Values) -> T) -> Option<T> {
+        self.data().valid_values().map(read)
+    }
+
+    /// Changes what the values remember about their origin. What a hook sets goes through [`values::commit_values`].
+    pub(crate) fn annotate_values<T>(&self, annotate: impl FnOnce(&mut Values) -> T) -> Option<T> {
+        self.data().values.as_mut().map(annotate)
+    }
+
+    pub(crate) fn has_values(&self) -> bool {
+        self.data().values.is_some()
+    }
+
+    pub(crate) fn has_valid_values(&self) -> bool {
+        self.data().valid_values().is_some()
+    }
+
+    /// For a test case, which brings its own values.
+    pub(crate) fn replace_values(&self, values: Values) {
+        self.data().values = Some(values);
+    }
+
+    /// The documents of the last apply that ended well.
+    pub(crate) fn applied(&self) -> Option<Computed> {
+        self.data().applied.clone()
+    }
+
+    pub(crate) fn set_applied(&self, documents: Option<Computed>) {
+        self.data().applied = documents;
+    }
+
+    /// Effective settings as the status may show them.
+    pub(crate) fn public_settings(
+        &self,
+        intent: &Intent,
+        effective: &Value,
+        identity: Option<&ReleaseIdentity>,
+    ) -> Publication {
+        let data = self.data();
+        let adopted = identity.map_or(&data.helm_values, |it| &it.helm_values);
+        Publication {
+            settings: Arc::new(without_helm_values(effective, intent.input.settings(), adopted)),
+            inherited_values: value_pointers(&inherited_values(adopted, intent.input.settings())),
+            ..Publication::default()
+        }
     }
 
     /// The values and the effective settings, if there are any yet.
@@ -184,23 +224,8 @@ impl ChartValues {
 }
 
 impl PackageData {
-    /// Effective settings as the status may show them.
-    pub(crate) fn public_settings(
-        &self,
-        intent: &Intent,
-        effective: &Value,
-        identity: Option<&ReleaseIdentity>,
-    ) -> Publication {
-        let adopted = identity.map_or(&self.helm_values, |it| &it.helm_values);
-        Publication {
-            settings: Arc::new(without_helm_values(effective, intent.input.settings(), adopted)),
-            inherited_values: value_pointers(&inherited_values(adopted, intent.input.settings())),
-            ..Publication::default()
-        }
-    }
-
     /// The values, unless they are made of defaults in place of settings that are not valid.
-    pub(crate) fn valid_values(&self) -> Option<&Values> {
+    fn valid_values(&self) -> Option<&Values> {
         self.values.as_ref().filter(|_| self.unrestored.is_none())
     }
 }

@@ -206,7 +206,7 @@ impl OperatorDraft<'_> {
                 self.instance.for_draft(Some(ApprovalSource::only(&request)), None, DeletionApproval::Unattended);
             let mut load = DryRunLoop::new(Arc::clone(&self.services), instance, input.clone(), Goal::Load);
             let _ = Box::pin(load.reconcile()).await;
-            let unapproved = load.performer.parts.packages.data().unapproved.clone();
+            let unapproved = load.performer.parts.packages.findings.unapproved();
             let request = |references| AttachmentRequest { application, repository, package, references };
             approvals.extend(unapproved.map(|it| request(references(&it)).approval()));
         }

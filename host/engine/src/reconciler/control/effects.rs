@@ -89,7 +89,7 @@ fn call<'a>(parts: &'a Parts, intent: &'a Intent, work: Work, stop: &'a Stop) ->
             let answer = match (hooks::run(runner, &hook, trigger, attempt, options, stop).await, synchronization) {
                 (Err(failure), Some(trigger)) => runner.failed(&hook, &trigger, failure),
                 (Ok(answer @ Answer::HookRan { .. }), Some(Trigger::Synchronization(names))) => {
-                    packages.data().failed_synchronizations.remove(&hook, &names);
+                    packages.synchronizations.note_success(&hook, &names);
                     answer
                 }
                 (result, _) => result.unwrap_or_else(Answer::Failed),
@@ -121,7 +121,7 @@ fn call<'a>(parts: &'a Parts, intent: &'a Intent, work: Work, stop: &'a Stop) ->
         }
         Work::MarkFailure { revision } => Box::pin(revision_hooks::mark_failure(env, revision).map(done)),
         Work::Apply(plan) => Box::pin(
-            apply::apply(release, intent, plan, token).map_ok(|()| packages.data().written_by_hooks.clear()).map(done),
+            apply::apply(release, intent, plan, token).map_ok(|()| packages.revisions.forget_written()).map(done),
         ),
         Work::CheckDeployed => Box::pin(repair::check(release, intent).map_ok_or_else(identity, Answer::Drifted)),
         Work::RecreateMissing { edits } => Box::pin(

@@ -73,7 +73,7 @@ impl Handle {
 
     /// Its own values, once it has had valid settings.
     pub fn values(&self) -> Option<Arc<serde_json::Value>> {
-        Some(self.parts.upgrade()?.packages.data().valid_values()?.own())
+        self.parts.upgrade()?.packages.read_valid_values(barbless_domain::values::Values::own)
     }
 
     /// How many objects the release had when it was applied last.

@@ -82,7 +82,7 @@ impl Inspection {
 
     /// Renders with the current values, by the code that an apply uses. Nothing is written and no hook runs.
     pub async fn render(&mut self) -> Result<(), Failure> {
-        let configured = self.package.is_some() && self.parts.packages.data().values.is_some();
+        let configured = self.package.is_some() && self.parts.packages.has_values();
         let Some(input) = self.app.input().filter(|_| configured) else {
             return Err(Code::NotConfigured
                 .failure("the package is not loaded, or has no valid settings yet")
@@ -273,13 +273,11 @@ impl Inspection {
                 hooks: hooks.collect(),
             }
         });
-        let value_origins = {
-            let data = self.parts.packages.data();
-            let patches = data.values.iter().flat_map(|values| values.patches().entries());
-            let set = patches.filter(|it| it.change.value.is_some());
-            let origins = set.map(|it| ValueOrigin { pointer: it.change.pointer.clone(), hook: it.hook.clone() });
-            Vec::from_iter(origins)
-        };
+        let value_origins = self.parts.packages.read_values(|values| {
+            let set = values.patches().entries().iter().filter(|it| it.change.value.is_some());
+            Vec::from_iter(set.map(|it| ValueOrigin { pointer: it.change.pointer.clone(), hook: it.hook.clone() }))
+        });
+        let value_origins = value_origins.unwrap_or_default();
         Dump {
             namespace: self.namespace().map(str::to_owned),
             name: self.app.id().name().to_owned(),

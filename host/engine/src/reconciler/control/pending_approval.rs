@@ -161,7 +161,7 @@ impl Handle {
             package: &package.0.package.manifest.name,
             permissions: &pending.permissions,
         };
-        let unapproved = parts.packages.data().unapproved.clone().unwrap_or_default();
+        let unapproved = parts.packages.findings.unapproved().unwrap_or_default();
         let unapproved = if pending.attachments.is_empty() { &[][..] } else { &unapproved };
         if references(unapproved) != pending.attachments {
             return Err(nothing());

@@ -143,7 +143,7 @@ impl HookTestRunner {
         let Parts { packages, runner, .. } = &*self.parts;
         let (hook, package) = (input.hook.as_str(), self.package.owner_of(&input.hook));
         let runner = &runner.of_package(&package);
-        packages.data().values = Some(values.clone());
+        packages.replace_values(values.clone());
         let mut call = Call::of_case(Callee { runner, package: &package, hook }, input.clone(), case)?;
         let given = input.facts.rendered.as_ref();
         let view = view_of(&runner.env, &package, given.cloned().unwrap_or_default());
@@ -167,7 +167,7 @@ impl HookTestRunner {
         if operations.is_empty() && outcome.end.is_ok() {
             operations.clone_from(&outcome.operations);
         }
-        let after = packages.data().values.as_ref().filter(|_| verdict.is_ok() && !is_render).map(Values::with_outputs);
+        let after = packages.read_values(Values::with_outputs).filter(|_| verdict.is_ok() && !is_render);
         let refused = match (verdict, refused) {
             (Ok(_) | Err(Refusal::Run(_)), _) => None,
             // Its hint names all that is missing.

@@ -70,13 +70,13 @@ impl<'a> RunValues<'a> {
         if stage == Stage::OnStartup {
             hidden.extend(hooks_at(&application, Stage::BeforeHelm));
         }
-        let unclassified = runner.packages.data().values.as_ref().and_then(|it| it.without_unclassified(hook));
+        let unclassified = runner.packages.read_values(|it| it.without_unclassified(hook)).flatten();
         if let Some(values) = unclassified {
             self.derivation =
                 Some(Box::new(Derivation { seen: values.without_derived(&hidden), earlier: earlier.clone() }));
             Box::pin(self.classify_stored(trigger)).await;
         }
-        let seen = runner.packages.data().values.as_ref().map(|it| it.without_derived(&hidden));
+        let seen = runner.packages.read_values(|it| it.without_derived(&hidden));
         self.derivation = seen.map(|seen| Box::new(Derivation { seen, earlier }));
         Ok(())
     }
@@ -96,9 +96,7 @@ impl<'a> RunValues<'a> {
         } else {
             Derived::new()
         };
-        if let Some(values) = &mut self.runner.packages.data().values {
-            values.mark_derived(self.hook, &derived);
-        }
+        self.runner.packages.annotate_values(|values| values.mark_derived(self.hook, &derived));
     }
 
     /// Checks the output of a run, makes its changes independent of what only the hook has seen, and says which are derived.
@@ -128,7 +126,7 @@ impl<'a> RunValues<'a> {
         if let Some(defaults) = &defaults {
             subchart_defaults::remove_with_null(&mut changes, defaults);
         }
-        let known = packages.data().values.as_ref().and_then(|it| it.known_derived(self.hook, &changes));
+        let known = packages.read_values(|it| it.known_derived(self.hook, &changes)).flatten();
         let derived = match known {
             None if is_checked => Box::pin(self.classify(input, exchanges, outcome)).await?,
             known => known.unwrap_or_default(),
@@ -144,7 +142,7 @@ impl<'a> RunValues<'a> {
         outcome: &RunOutcome,
     ) -> Result<Derived, Failure> {
         let packages = &self.runner.packages;
-        let seen = self.derivation.as_ref().map(|it| it.seen.clone()).or_else(|| packages.data().values.clone());
+        let seen = self.derivation.as_ref().map(|it| it.seen.clone()).or_else(|| packages.read_values(Clone::clone));
         let Some((seen, run)) = seen.zip(Repetition::of(&input.values, outcome, exchanges)) else {
             return Ok(Derived::new());
         };

@@ -24,17 +24,14 @@ pub(super) async fn with_kept_values(
     outcome: &RunOutcome,
 ) -> Option<RunOutcome> {
     let hook = &input.hook;
-    let mut overwrites = runner.packages.data().values.as_ref()?.overwrites(hook, &outcome.effects(hook).values);
+    let mut overwrites = runner.packages.read_values(|it| it.overwrites(hook, &outcome.effects(hook).values))?;
     if overwrites.is_empty() {
         return None;
     }
     let package = runner.packages.current().ok()?.owner_of(hook);
     runner
         .packages
-        .data()
-        .values
-        .as_mut()?
-        .note_copies(&overwrites, secrets_read(&package, input, exchanges).into_iter());
+        .annotate_values(|it| it.note_copies(&overwrites, secrets_read(&package, input, exchanges).into_iter()))?;
     let second_input = Arc::new(RunInput {
         seed: input.seed.map(|byte| !byte),
         now_unix_ms: input.now_unix_ms.saturating_add(CLOCK_OFFSET_MS),
@@ -46,7 +43,7 @@ pub(super) async fn with_kept_values(
         let (third, _) = component.prepared.run_with(&third_input, &Recorded::from(exchanges.to_vec())).await;
         accept_deliberate(&mut overwrites, &third_input.values, &third);
     }
-    let undone = runner.packages.data().values.as_mut()?.judge_overwrites(overwrites, &second.effects(hook).values);
+    let undone = runner.packages.annotate_values(|it| it.judge_overwrites(overwrites, &second.effects(hook).values))?;
     if undone.is_empty() {
         return None;
     }

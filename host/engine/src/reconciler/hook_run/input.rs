@@ -63,20 +63,20 @@ fn facts_at(
     package: &Package,
     computed: &Computed,
 ) -> RunFacts {
-    let data = runner.packages.data();
+    let revisions = &runner.packages.revisions;
     let mut facts = RunFacts::default();
-    match (stage, &data.next_revision) {
+    match (stage, revisions.next()) {
         (Stage::BeforeApply, Some((revision, plan))) => {
             let hooks = BTreeMap::from_iter(plan.hooks.values().flatten().map(|it| (&it.target, &it.object)));
             let objects = plan.objects.iter().map(|it| &it.object).chain(hooks.into_values());
             facts.rendered = Some(view::of(&runner.env, owner, objects).snapshot);
-            facts.release = Some(data.transition.before(revision.action));
-            facts.plan = Some(revision.clone());
+            facts.release = Some(revisions.transition().before(revision.action));
+            facts.plan = Some(revision);
         }
-        (Stage::OnFailure, _) => facts.failure.clone_from(&data.failed_revision),
+        (Stage::OnFailure, _) => facts.failure = revisions.failure(),
         _ if stage.knows_release() => {
             let version = package.manifest.version.to_string();
-            facts.release = Some(data.transition.describe(&version, &computed.settings_digest));
+            facts.release = Some(revisions.transition().describe(&version, &computed.settings_digest));
         }
         _ => {}
     }

@@ -43,7 +43,7 @@ impl<'a> RunInputs<'a> {
     /// The base values, as the hook may see them.
     fn base(&self) -> Option<&Value> {
         let compute = || {
-            let base = self.packages.data().values.as_ref()?.without_hooks();
+            let base = self.packages.read_values(barbless_domain::values::Values::without_hooks)?;
             Some(visible_to(self.packages, self.package, subcharts::with_defaults(self.packages, base)).values)
         };
         self.base.get_or_init(compute).as_deref()

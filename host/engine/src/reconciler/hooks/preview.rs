@@ -95,7 +95,7 @@ pub(crate) async fn run(
     if let Trigger::Synchronization(bindings) = &trigger
         && operations.iter().any(|(_, it)| drops_values(it))
     {
-        runner.packages.data().failed_synchronizations.insert(hook, bindings);
+        runner.packages.synchronizations.note_failure(hook, bindings);
     }
     let told = ran.told(operations.iter().filter_map(|(_, it)| it.message()));
     let waiting = waiting(callee, &ran);

@@ -167,7 +167,7 @@ async fn load_all(
     attachment::check_size(&Vec::from_iter(resolved.iter().map(|it| &it.attachment.content)))?;
     let checked =
         gate::attachments::check(env, &package.manifest.name, &package.manifest.version.to_string(), &resolved).await;
-    packages.data().unapproved = matches!(checked, Err(Answer::NeedsApproval(_))).then(|| Arc::clone(&resolved));
+    packages.findings.set_unapproved(matches!(checked, Err(Answer::NeedsApproval(_))).then(|| Arc::clone(&resolved)));
     checked?;
     for it in resolved.iter() {
         for warning in ineffective::warnings(&env.id, &it.attachment.name, &it.permissions) {

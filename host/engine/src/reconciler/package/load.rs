@@ -159,8 +159,8 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
         .unwrap_or_default();
     data.helm_values = if intent.input.requests.resets_values { Map::new() } else { helm_values };
     data.recorded = hook_values;
-    data.transition = transition;
-    data.found_no_records_at = (snapshot.has_no_secrets() && facts.hooks.is_empty()).then_some(read_at);
+    packages.revisions.restore(transition);
+    packages.findings.set_no_records_at((snapshot.has_no_secrets() && facts.hooks.is_empty()).then_some(read_at));
     data.candidate = Some(loaded);
     Ok(facts)
 }

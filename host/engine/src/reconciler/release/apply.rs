@@ -145,7 +145,7 @@ pub(crate) async fn apply(
             release.env.warn(barbless_domain::drift::recreated(target)).await;
         }
     }
-    release.packages.data().applied.clone_from(&planned.computed);
+    release.packages.set_applied(planned.computed.clone());
     if planned.has_earlier_values {
         let _ = release.env.events.send(barbless_domain::event::Event::HookValuesPending).await;
     }
@@ -167,7 +167,7 @@ pub(super) async fn deploy(
     token: &CancellationToken,
 ) -> Result<Applied, Answer> {
     let plan = admitted.plan();
-    release.packages.data().next_revision = None;
+    release.packages.revisions.note_begun();
     let preflight = Preflight { release, intent, plan, rules: &content.rules, take_over: content.take_over };
     token.run_until_cancelled(Box::pin(preflight.check(content.last_revision))).await.ok_or(Answer::Cancelled)??;
     token
@@ -216,7 +216,7 @@ pub(super) async fn deploy(
         identity.copied_secrets = copied_secrets(&revision, &redactor.secrets());
     }
     let identity = identity.as_ref();
-    let settings = release.packages.data().public_settings(intent, revision.settings, identity);
+    let settings = release.packages.public_settings(intent, revision.settings, identity);
     let (is_rollback, holds) = (revision.rollback_of.is_some(), revision.set_aside.is_some());
     let state = transition::applied(redactor, revision.package_version, revision.settings);
     release.cache().lasting = None;
@@ -255,7 +255,7 @@ pub(super) async fn deploy(
     release.env.set_release_access(ReleaseAccess::Own);
     Box::pin(unrecorded::note_recorded(&release.packages, content.patches)).await;
     release.cache().lasting = Some(lasting(plan.inventory()));
-    release.packages.data().transition.record(state, is_rollback, holds);
+    release.packages.revisions.note_applied(state, is_rollback, holds);
     release.publish(&plan.objects, settings, content.outputs).await;
     health::watch_applied(&release.health, intent, &plan.digest, &plan.objects).await;
     release.objects.store(plan.objects.len(), std::sync::atomic::Ordering::Relaxed);

@@ -107,12 +107,8 @@ pub(super) async fn count_as_applied(
     computed: Option<Computed>,
 ) {
     let Some(computed) = computed else { return };
-    let settings = {
-        let mut data = release.packages.data();
-        let settings = data.public_settings(intent, &computed.settings, Some(&planned.identity));
-        data.applied = Some(computed);
-        settings
-    };
+    let settings = release.packages.public_settings(intent, &computed.settings, Some(&planned.identity));
+    release.packages.set_applied(Some(computed));
     let outputs = release.packages.patches().outputs();
     release.publish(&planned.plan.objects, settings, outputs).await;
 }

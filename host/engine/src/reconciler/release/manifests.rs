@@ -118,7 +118,7 @@ impl ReleaseRenderer<'_> {
         let Some((record, deployed)) = self.deployed_context(state).filter(|_| !self.is_upgrade_requested) else {
             return self.render(&documents, &next, state).await?;
         };
-        let applied = self.release.packages.data().applied.clone().map(|it| (it.values, it.settings));
+        let applied = self.release.packages.applied().map(|it| (it.values, it.settings));
         let replaced = applied.filter(|applied| *applied != documents);
         // A rollback can hold against a render that has failed, and whose values were therefore never applied.
         if (replaced.is_none() || record.set_aside.is_some()) && deployed.inputs == next.inputs {

@@ -241,7 +241,7 @@ pub(crate) async fn planned(
     let package = release.packages.current()?;
     package.attachments.require_current(intent)?;
     // Read before the values, which a later success would change.
-    let failed_hook = release.packages.data().failed_synchronizations.first_hook();
+    let failed_hook = release.packages.synchronizations.first_failed_hook();
     let planner = Planner { release, intent, package: &package, maintenance, take_over, failed_hook };
     let rendered = Box::pin(planner.render()).await?;
     let proposed = Box::pin(planner.propose(rendered)).await?;

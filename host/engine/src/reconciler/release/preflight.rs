@@ -55,7 +55,7 @@ impl Preflight<'_> {
             return Err(refusal);
         }
         confirmed.map_or(Ok(()), |it| it.allows_recreations(plan, &forecast))?;
-        forecast.retain(|it| !release.packages.data().written_by_hooks.contains(&it.target));
+        forecast.retain(|it| !release.packages.revisions.is_written_by_hook(&it.target));
         binding.map_or(Ok(()), |it| it.allows_changes(&ObjectChanges::of(&forecast)))
     }
 

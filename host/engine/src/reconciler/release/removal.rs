@@ -14,7 +14,6 @@ use barbless_domain::release::kept_data::KeptData;
 use barbless_domain::release::prune_protection::PruneProtection;
 use barbless_domain::release::request::ReleaseRequest;
 use barbless_domain::release::scope;
-use barbless_domain::release::transition::Transition;
 use barbless_domain::release::{Plan, ReleaseAction, RemovalInput, plan_removal, plan_removal_without_waiting};
 use barbless_domain::{gate as rules, limits};
 use tokio_util::sync::CancellationToken;
@@ -170,7 +169,7 @@ pub(crate) async fn uninstall(
             .map_err(|it| unknown_loss(&it))?;
     let admitted = async { with_hooks(release, installed, plan).await?.admit(&release.gate, intent, data).await };
     let admitted = Box::pin(admitted).await.map_err(delete_hooks::with_skip_hint)?;
-    let hook_values = release.packages.data().valid_values().map(|values| values.patches().clone());
+    let hook_values = release.packages.read_valid_values(|values| values.patches().clone());
     let kept_data = &admitted.plan().kept_data;
     let is_saved =
         Box::pin(records::save_for_resume(&before_removal, &release.env, &history, hook_values, kept_data)).await?;
@@ -178,7 +177,7 @@ pub(crate) async fn uninstall(
     let (options, reported) = reporting_options(release, deadline, token);
     release.health.stop();
     release.cache().lasting = None;
-    release.packages.data().transition = Transition::default();
+    release.packages.revisions.note_uninstalled();
     release.cache().remaining = if is_deferred { admitted.plan().prune.clone() } else { Vec::new() };
     let (attempt, forwarded) =
         super::attempt::begin(release, intent, ReleaseRequest::to_uninstall(intent), RevisionCause::Request, deadline);
@@ -282,7 +281,7 @@ pub(crate) async fn remove_finalizer(env: &Environment, intent: &Intent) -> Resu
 
 /// The purge that the values of the package ask for, if there is one.
 async fn admitted_purge(release: &Release, intent: &Intent) -> Result<Option<AdmittedPurge>, Failure> {
-    let are_settings_valid = release.packages.data().valid_values().is_some();
+    let are_settings_valid = release.packages.has_valid_values();
     let admitted = match rules::admit_purge(intent, &release.packages.documents().values, are_settings_valid) {
         Ok(Some(admitted)) if !terminating::applies(&release.env, intent).await => admitted,
         Ok(_) => return Ok(None),

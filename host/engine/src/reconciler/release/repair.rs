@@ -160,7 +160,7 @@ fn is_secret(target: &ObjectRef) -> bool {
 
 /// A hook may prepare the change by deleting or scaling down an object, and wait for the result.
 pub(super) fn is_written_by_hook(release: &Release, target: &ObjectRef) -> bool {
-    release.packages.data().written_by_hooks.contains(target)
+    release.packages.revisions.is_written_by_hook(target)
 }
 
 /// Compares the cluster with the deployed revision. It writes no object.

@@ -31,7 +31,7 @@ pub(super) fn keep_plan(release: &Release, proposal: &Proposal, history: &[Recor
     let earlier = Vec::from_iter(since_deployed.map(|it| it.objects.as_slice()));
     let revision = history.last().map_or(1, |it| it.revision.saturating_add(1));
     let facts = RevisionPlan::new(&proposal.plan, revision, &proposal.origin.version, &earlier);
-    release.packages.data().next_revision = Some((facts, Arc::clone(&proposal.plan)));
+    release.packages.revisions.announce(facts, Arc::clone(&proposal.plan));
     Answer::Revision(revision)
 }
 
@@ -74,7 +74,7 @@ pub(crate) async fn find_failure(
     }
     env.instance.redactor.redact(&mut message);
     let failure = RevisionFailure { revision: last.revision, version: last.package.1.clone(), reason, message };
-    release.packages.data().failed_revision = Some(failure);
+    release.packages.revisions.note_failure(failure);
     Ok(Answer::Revision(last.revision))
 }
 

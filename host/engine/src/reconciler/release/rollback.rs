@@ -472,8 +472,7 @@ fn outputs_of(history: &[Record], revision: &Record) -> BTreeMap<String, String>
 pub(super) async fn publish_frozen(release: &Release, intent: &Intent) -> Result<(), Failure> {
     let history = records::history(&release.env, intent).await?;
     if let Some(deployed) = stored::deployed(&history) {
-        let settings =
-            release.packages.data().public_settings(intent, &deployed.settings, deployed.identity().as_ref());
+        let settings = release.packages.public_settings(intent, &deployed.settings, deployed.identity().as_ref());
         release.publish(&deployed.objects, settings, outputs_of(&history, deployed)).await;
     }
     Ok(())

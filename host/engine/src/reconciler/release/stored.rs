@@ -92,7 +92,7 @@ pub(super) async fn read(
 /// Only the absence of records is taken over from the load. The plan is then an installation, which begins only if there are
 /// still none: see [`barbless_cluster::ExpectedHistory::Empty`].
 fn initial_snapshot(release: &Release, take_over: bool) -> RecordSnapshot {
-    let found_at = release.packages.data().found_no_records_at.take();
+    let found_at = release.packages.findings.take_no_records_at();
     if !take_over && found_at.is_some_and(|at| at.elapsed() < LOAD_REUSED_FOR) {
         RecordSnapshot::without_secrets()
     } else {

@@ -99,7 +99,7 @@ impl Call<'_> {
         if !interception(self.webhooks, self.package, kind, resource).await?.is_ok_and(|it| it.covers(&request)) {
             return Ok(Response::Skipped);
         }
-        if self.webhooks.runner.packages.data().valid_values().is_none() {
+        if !self.webhooks.runner.packages.has_valid_values() {
             return Err(Code::SettingsInvalid.failure("the module has no valid settings").hint("see its ModuleConfig"));
         }
         let review = Arc::new(Review { kind, binding: binding.name.clone(), request });

@@ -66,7 +66,7 @@ pub(super) async fn if_failed(
     if hooks.is_empty() {
         return Vec::new();
     }
-    parts.packages.data().failed_revision = Some(RevisionFailure {
+    parts.packages.revisions.note_failure(RevisionFailure {
         revision: last.map_or(1, |it| it.revision.saturating_add(1)),
         version: version.to_owned(),
         reason: Code::ManifestsApplyFailed.as_str().to_owned(),
