@@ -84,8 +84,9 @@ pub fn stored_exemptions(
     suspended: Option<&SuspendedRelease>,
 ) -> Option<Exemptions> {
     let authentic = || history.iter().filter(|it| it.is_authentic());
-    let records = Vec::from_iter(authentic().map(|it| (it, it.identity().and_then(|identity| identity.exemptions))));
-    let of_suspended = suspended.and_then(|it| it.identity.exemptions.as_ref());
+    let records =
+        Vec::from_iter(authentic().map(|it| (it, it.identity().and_then(|identity| identity.authority.exemptions))));
+    let of_suspended = suspended.and_then(|it| it.identity.authority.exemptions.as_ref());
     let mut stored = Vec::from_iter(records.iter().filter_map(|it| it.1.as_ref()).chain(of_suspended).cloned());
     if let Some(Record { package: (name, version), .. }) = authentic().next_back().filter(|_| stored.is_empty()) {
         let manifests = Record::manifests_of(&Vec::from_iter(authentic().cloned()));

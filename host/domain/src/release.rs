@@ -101,8 +101,10 @@ pub use execution::{CleanUp, Execution, Outcome, StepState};
 pub use failures::{PodFailures, failures_allowed};
 pub use graph::{DeleteCause, Step, StepId, Work};
 pub use helm::{HelmHook, is_kept, outlives_uninstall, sort_hooks};
-pub use identity::ReleaseIdentity;
-pub use identity::{AppliedAttachments, Hold, RecordedChange};
+pub use identity::{
+    AppliedAttachments, Conventions, GeneratedState, HelmInheritance, Hold, OwnershipFacts, PackageHooks,
+    RecordedAuthority, RecordedChange, ReleaseIdentity, RevisionFacts, SettingsFacts,
+};
 pub use names::check_release_name;
 pub use order::{install_rank, remove_rank};
 pub use output::{ContainerRef, OUTPUT_LINES, last_words, shows_output_of_failure, speakers};

@@ -98,8 +98,11 @@ pub(super) fn description(record: &Record, show_secrets: bool) -> String {
 }
 
 fn item(record: &Record, show_secrets: bool) -> Revision {
-    let (change, origin) =
-        record.identity().filter(|_| !record.written_by_helm).map(|it| (it.change, it.origin)).unwrap_or_default();
+    let (change, origin) = record
+        .identity()
+        .filter(|_| !record.written_by_helm)
+        .map(|it| (it.revision.change, it.revision.origin))
+        .unwrap_or_default();
     Revision {
         revision: record.revision,
         status: record.status.as_str().to_owned(),

@@ -37,9 +37,9 @@ pub(super) async fn explain(reader: &Reader<'_>, cluster: &Cluster, status: &Sta
     let (mut diagnosis, origin) = diagnose(status, &operator, reader.operator_namespace, &tree.roots);
     diagnosis.causes.extend(tree.next_hook.as_ref().and_then(|it| it.held_back(status)).map(|it| vec![it]));
     diagnosis.notes.extend(tree.notes.iter().filter(|it| *it != crate::tree::ONLY_WORKLOADS).cloned());
-    diagnosis
-        .notes
-        .extend(tree.history.last().and_then(|it| it.identity()).into_iter().flat_map(|it| it.permission_warnings));
+    diagnosis.notes.extend(
+        tree.history.last().and_then(|it| it.identity()).into_iter().flat_map(|it| it.authority.permission_warnings),
+    );
     for Node { object, .. } in worst_path(&tree.roots) {
         let (kind, name) = (&object.gvk.kind, &object.name);
         diagnosis.notes.extend(edits_of(&tree.changes, kind, name).map(|it| format!("{kind}/{name}: {it}")));

@@ -223,7 +223,7 @@ fn consequences(id: &ApplicationId, application: Option<&SeenApplication>, histo
         }
     }
     let identity = Record::identity_of(history);
-    match identity.as_ref().and_then(|it| it.package_hooks.as_deref()) {
+    match identity.as_ref().and_then(|it| it.hooks.names.as_deref()) {
         Some([]) => lines.push("The package has no hooks of its own. Helm hooks keep running with Helm.".to_owned()),
         Some(hooks) => {
             lines.push("These hooks stop, and the package's delete hooks never run:".to_owned());
@@ -256,7 +256,7 @@ fn consequences(id: &ApplicationId, application: Option<&SeenApplication>, histo
                 id.release_name()
             ));
         }
-        let generated = identity.generated_values.and_then(|it| serde_json::from_value::<GeneratedValues>(it).ok());
+        let generated = identity.generated.values.and_then(|it| serde_json::from_value::<GeneratedValues>(it).ok());
         let keys = Vec::from_iter(generated.unwrap_or_default().secret_keys());
         if !keys.is_empty() {
             lines.push(format!(

@@ -18,7 +18,7 @@ async fn derived_permissions_name_the_objects_that_are_used_or_looked_up() {
     let env = &fixture.env;
     fixture.upgrade("", 0).await;
     let record = env.cluster.latest_release(&env.id("web")).await.unwrap().unwrap();
-    let permissions = record.identity().unwrap().requested_permissions.unwrap();
+    let permissions = record.identity().unwrap().authority.requested_permissions.unwrap();
     let granted = Vec::from_iter(permissions.iter().map(|it| json!([it.verbs, it.names])));
     assert_eq!(granted, [json!([["watch"], ["login"]]), json!([["use"], ["web"]])]);
 }

@@ -132,7 +132,7 @@ async fn the_cluster_store_and_release_records_are_read_in_full() {
 async fn the_causes_of_revisions_are_read() {
     let cluster = RecordedCluster::start(V0_1_5).await;
     let history = cluster.api.release_history(&application()).await.unwrap();
-    let causes = history.iter().map(|it| json!(it.identity().unwrap().origin)["cause"].take());
+    let causes = history.iter().map(|it| json!(it.identity().unwrap().revision.origin)["cause"].take());
     assert_eq!(Value::from_iter(causes), json!(["Request", "Rotation", "Request"]));
 }
 
@@ -208,4 +208,50 @@ async fn a_suspended_application_resumes_with_its_password() {
         assert_eq!(resumed["data"], cluster.state.json("suspended.json")["data"]);
         operator.stop().await;
     }
+}
+
+/// The text of `barbless-release.json` in each release record of a fixture.
+fn stored_identities(state: &RecordedState) -> Vec<String> {
+    use base64::Engine as _;
+    let decoded = |text: &[u8]| base64::engine::general_purpose::STANDARD.decode(text).unwrap();
+    let unpacked = |bytes: Vec<u8>| {
+        let text = std::io::read_to_string(flate2::read::GzDecoder::new(&bytes[..]));
+        text.unwrap_or_else(|_| String::from_utf8(bytes).unwrap())
+    };
+    let objects = state.json("objects.json");
+    let mut texts = Vec::new();
+    for secret in objects["items"].as_array().unwrap().iter().filter(|it| it["type"] == "helm.sh/release.v1") {
+        let payload = decoded(&decoded(secret["data"]["release"].as_str().unwrap().as_bytes()));
+        let record: Value = serde_json::from_str(&unpacked(payload)).unwrap();
+        let files = record["chart"]["files"].as_array().into_iter().flatten();
+        for file in files.filter(|it| it["name"] == "barbless-release.json") {
+            texts.push(unpacked(decoded(file["data"].as_str().unwrap().as_bytes())));
+        }
+    }
+    texts
+}
+
+/// The signature covers this text. Only the records of earlier versions gain keys when they are written again.
+#[test]
+fn the_identity_of_a_release_is_written_as_it_was_stored() {
+    let mut count = 0;
+    for release in RELEASES {
+        for path in ["state.tar.gz", "changes.tar.gz"].map(|it| release.fixture(it)).iter().filter(|it| it.exists()) {
+            for text in stored_identities(&RecordedState::unpack_file(path)) {
+                let stored: Value = serde_json::from_str(&text).unwrap();
+                let identity: barbless_domain::release::ReleaseIdentity =
+                    serde_json::from_value(stored.clone()).unwrap();
+                let written = json!(identity);
+                if release.version == V0_1_5.version {
+                    assert_eq!(written.to_string(), text);
+                }
+                assert_superset(&written, &stored, release.version);
+                for key in written.as_object().unwrap().keys() {
+                    assert!(stored.get(key).is_some() || key == "hookObjectNames", "{}: {key}", release.version);
+                }
+                count += 1;
+            }
+        }
+    }
+    assert_eq!(count, 103);
 }

@@ -105,7 +105,10 @@ async fn a_take_over_that_stored_no_identity_keeps_its_dot_and_its_keys() {
     release.upgrade(&chart().put("a.yaml", [config_map("x")])).await.unwrap();
     let assert_legacy = async || {
         let identity = Record::identity_of(&release.cluster.release_history(&release.id).await.unwrap()).unwrap();
-        assert_eq!((identity.name, identity.ecdsa_certificates), (format!("{}.r", release.id.namespace()), true));
+        assert_eq!(
+            (identity.name, identity.conventions.ecdsa_certificates),
+            (format!("{}.r", release.id.namespace()), true)
+        );
     };
     assert_legacy().await;
     release.cluster.mark_uninstalling(&mut release.last().await, "suspension", jiff::Timestamp::now()).await.unwrap();

@@ -52,7 +52,7 @@ impl Record {
     /// The identity as of this revision. The current one is [`Self::identity_of`] the history.
     #[must_use]
     pub fn identity(&self) -> Option<ReleaseIdentity> {
-        let mut identity = self.stored_identity().filter(|it| self.is_authentic() || !it.is_standalone)?;
+        let mut identity = self.stored_identity().filter(|it| self.is_authentic() || !it.revision.is_standalone)?;
         identity.chart_values = self.chart_values();
         Some(identity)
     }
@@ -63,13 +63,13 @@ impl Record {
 
     /// What the command line stored in this revision, if an operator reads it. Anybody may have written that.
     pub(super) fn unsigned_identity(&self) -> Option<ReleaseIdentity> {
-        if self.is_authentic() { None } else { self.stored_identity().filter(|it| it.is_standalone) }
+        if self.is_authentic() { None } else { self.stored_identity().filter(|it| it.revision.is_standalone) }
     }
 
     /// Whether the command line applied this revision, without an operator.
     #[must_use]
     pub fn is_standalone(&self) -> bool {
-        self.stored_identity().is_some_and(|it| it.is_standalone)
+        self.stored_identity().is_some_and(|it| it.revision.is_standalone)
     }
 
     /// The records that we wrote or Helm copied, with the most recent state first.
@@ -126,7 +126,7 @@ impl Record {
             None => history.iter().rfind(|it| it.is_rendered_by_helm()),
         };
         // An Application overrules a later `helm upgrade`. Without one, that upgrade is the current state.
-        let is_adopted = |it: &Self| succeeded(it) && it.identity().is_some_and(|it| !it.is_standalone);
+        let is_adopted = |it: &Self| succeeded(it) && it.identity().is_some_and(|it| !it.revision.is_standalone);
         current.filter(|_| !history.iter().any(is_adopted))
     }
 
@@ -152,12 +152,12 @@ impl Record {
                     adopted = adopted.continuing(standalone);
                 }
                 let attempt = history.last().and_then(Self::identity);
-                adopted.generated_values = attempt.and_then(|it| it.generated_values).or(adopted.generated_values);
+                adopted.generated.values = attempt.and_then(|it| it.generated.values).or(adopted.generated.values);
                 adopted
             }
             None => stored().unwrap_or_else(|| ReleaseIdentity::legacy(application)),
         };
-        identity.seed = history.iter().rev().find_map(|it| it.seed.clone()).or(identity.seed);
+        identity.generated.seed = history.iter().rev().find_map(|it| it.seed.clone()).or(identity.generated.seed);
         Some(identity)
     }
 }
@@ -180,7 +180,7 @@ impl Cluster {
         let mut updated = Record { patches: patches.clone(), ..record.clone() };
         updated.set_identity(identity);
         // The spec has come to ask for the objects of the rollback.
-        updated.set_aside.take_if(|_| identity.hold.is_none() && identity.change.is_some());
+        updated.set_aside.take_if(|_| identity.revision.hold.is_none() && identity.revision.change.is_some());
         if updated == *record || record.is_rendered_by_helm() || record.owner.is_some() {
             return Ok(());
         }

@@ -119,8 +119,12 @@ impl Cluster {
             match claims.of(self, application.namespace()).await? {
                 Some(claims) => {
                     let own = claims.iter().filter(|it| {
-                        data_loss::is_claim_of(application, &release.manifests, &release.identity.claim_templates, it)
-                            || ObjectRef::of(it).is_ok_and(|claim| kept.claims.contains(&claim))
+                        data_loss::is_claim_of(
+                            application,
+                            &release.manifests,
+                            &release.identity.ownership.claim_templates,
+                            it,
+                        ) || ObjectRef::of(it).is_ok_and(|claim| kept.claims.contains(&claim))
                     });
                     owners
                         .extend(own.take(CLAIM_OWNERS_MAX).map(|it| owner_reference(it, &json!("v1"), &json!(CLAIM))));

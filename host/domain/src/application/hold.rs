@@ -52,12 +52,12 @@ impl RestoredInputs {
         Some(Self {
             version: version.to_owned(),
             attachments: identity.attachments.all,
-            change: identity.change?,
-            hold: identity.hold.filter(|it| !it.is_frozen)?,
+            change: identity.revision.change?,
+            hold: identity.revision.hold.filter(|it| !it.is_frozen)?,
             // The status shows the settings, and must not show the values of an adopted release.
-            settings: settings_over(&identity.helm_values, &settings).into(),
-            integer_settings: identity.integer_settings.into_iter().collect(),
-            upgrade_request: identity.upgrade_request,
+            settings: settings_over(&identity.from_helm.values, &settings).into(),
+            integer_settings: identity.settings.integers.into_iter().collect(),
+            upgrade_request: identity.revision.upgrade_request,
         })
     }
 
@@ -113,8 +113,10 @@ fn holds_for(
 /// Whether the rollback of the revision with this identity still holds.
 #[must_use]
 pub fn is_in_force(identity: &ReleaseIdentity, intent: &Intent) -> bool {
-    let hold = identity.hold.as_ref().filter(|_| intent.mode == ReconcileMode::Continuous);
-    hold.is_some_and(|it| holds_for(it, identity.change.as_ref(), identity.upgrade_request.as_ref(), &intent.input))
+    let hold = identity.revision.hold.as_ref().filter(|_| intent.mode == ReconcileMode::Continuous);
+    hold.is_some_and(|it| {
+        holds_for(it, identity.revision.change.as_ref(), identity.revision.upgrade_request.as_ref(), &intent.input)
+    })
 }
 
 /// A revision on either side of a rollback.

@@ -32,7 +32,7 @@ pub fn new_permissions(
     last: Option<&ReleaseIdentity>,
     permissions: &[Permission],
 ) -> Vec<String> {
-    let old = last.and_then(|it| it.requested_permissions.as_deref()).unwrap_or_default();
+    let old = last.and_then(|it| it.authority.requested_permissions.as_deref()).unwrap_or_default();
     added(application, permissions, old).iter().map(|it| describe(application, it)).collect()
 }
 

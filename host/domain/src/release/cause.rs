@@ -40,19 +40,19 @@ impl RenderBasis {
     #[must_use]
     pub fn new(intent: &Intent, identity: &ReleaseIdentity, values: Option<String>) -> Option<Self> {
         let output = identity.render.as_ref().and_then(|it| it.output.clone());
-        let request = ReleaseRequest::of_revision(intent, identity.change.as_ref()?);
+        let request = ReleaseRequest::of_revision(intent, identity.revision.change.as_ref()?);
         Some(Self { request: request.decision().to_owned(), values, output })
     }
 
     /// The basis of a stored revision. Records of 0.1.4 lack the values, and those of 0.1.3 all of it.
     #[must_use]
     pub fn recorded(intent: &Intent, identity: &ReleaseIdentity) -> Option<Self> {
-        identity.basis.clone().or_else(|| Self::new(intent, identity, None))
+        identity.revision.basis.clone().or_else(|| Self::new(intent, identity, None))
     }
 
     /// The basis of a rollback to a stored revision, which restores its first inputs and not the later ones.
     pub(super) fn restored(intent: &Intent, target: &ReleaseIdentity) -> Option<Self> {
-        Self::new(intent, target, target.basis.as_ref().and_then(|it| it.values.clone()))
+        Self::new(intent, target, target.revision.basis.as_ref().and_then(|it| it.values.clone()))
     }
 }
 
@@ -96,15 +96,15 @@ pub fn of_render(
         return if intent.is_follow_up() { RevisionCause::Resumption } else { RevisionCause::Request };
     };
     let is_requested = intent.mode == ReconcileMode::Once || next.due == Some(Due::Request);
-    let (Some(deployed), Some(basis), false) = (identity_of(index), &next.identity.basis, is_requested) else {
+    let (Some(deployed), Some(basis), false) = (identity_of(index), &next.identity.revision.basis, is_requested) else {
         return RevisionCause::Request;
     };
-    let request = next.identity.change.as_ref().map(|it| ReleaseRequest::of_revision(intent, it));
+    let request = next.identity.revision.change.as_ref().map(|it| ReleaseRequest::of_revision(intent, it));
     let is_same_request = |stored: &RenderBasis| request.as_ref().is_some_and(|it| it.has_decided(&stored.request));
     // An attempt at other inputs was reverted, which is a request too.
     let cause_of_attempt = |attempt: ReleaseIdentity| {
-        let has_same_request = is_same_request(&attempt.basis?);
-        attempt.origin.filter(|_| has_same_request).map(|it| it.cause)
+        let has_same_request = is_same_request(&attempt.revision.basis?);
+        attempt.revision.origin.filter(|_| has_same_request).map(|it| it.cause)
     };
     let attempts = (index + 1..history.len()).map(|it| identity_of(it).and_then(cause_of_attempt).unwrap_or_default());
     let attempts = Vec::from_iter(attempts);
@@ -112,7 +112,7 @@ pub fn of_render(
     let changes_mode = changes_mode(history, next.maintenance);
     let has_same_objects = earlier.as_ref().is_some_and(|it| it.output.is_some() && it.output == basis.output);
     let is_rotation = next.due == Some(Due::Renewal)
-        || !next.identity.rotations.is_subset(&deployed.rotations)
+        || !next.identity.generated.rotations.is_subset(&deployed.generated.rotations)
         || attempts.contains(&RevisionCause::Rotation);
     match earlier {
         _ if attempts.contains(&RevisionCause::Request) => RevisionCause::Request,

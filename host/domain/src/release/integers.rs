@@ -46,8 +46,8 @@ pub fn after_merge(earlier: Integers, given: &Value, given_integers: &Integers, 
 #[must_use]
 pub fn of_revision(named: &[String], settings: &Value, identity: &ReleaseIdentity) -> Integers {
     let mut integers = Integers::from_iter(named.iter().cloned());
-    if !identity.integer_settings.is_empty() {
-        integers.extend(identity.integer_settings.intersection(&adopted_whole_numbers(settings, identity)).cloned());
+    if !identity.settings.integers.is_empty() {
+        integers.extend(identity.settings.integers.intersection(&adopted_whole_numbers(settings, identity)).cloned());
     }
     integers
 }
@@ -55,7 +55,7 @@ pub fn of_revision(named: &[String], settings: &Value, identity: &ReleaseIdentit
 /// The whole numbers among the adopted values that the settings leave alone or repeat.
 #[must_use]
 pub fn adopted_whole_numbers(settings: &Value, identity: &ReleaseIdentity) -> Integers {
-    let adopted = Value::Object(identity.helm_values.clone());
+    let adopted = Value::Object(identity.from_helm.values.clone());
     let mut found = Integers::new();
     collect(&adopted, String::new(), &mut found);
     found.retain(|pointer| settings.pointer(pointer).is_none_or(|it| Some(it) == adopted.pointer(pointer)));
@@ -123,8 +123,8 @@ mod tests {
     #[test]
     fn an_adopted_integer_stays_whole_until_a_setting_changes_it() {
         let mut identity = ReleaseIdentity::new("web".to_owned());
-        identity.integer_settings = pointers(&["/adopted", "/replaced", "/repeated", "/gone"]);
-        identity.helm_values = json!({"adopted": 1, "replaced": 2, "repeated": 5}).as_object().unwrap().clone();
+        identity.settings.integers = pointers(&["/adopted", "/replaced", "/repeated", "/gone"]);
+        identity.from_helm.values = json!({"adopted": 1, "replaced": 2, "repeated": 5}).as_object().unwrap().clone();
         let integers = of_revision(&["/own".to_owned()], &json!({"replaced": 3, "own": 4, "repeated": 5}), &identity);
         assert_eq!(integers, pointers(&["/adopted", "/own", "/repeated"]));
         let given = json!({"adopted": 1, "replaced": 3, "repeated": 5});

@@ -42,7 +42,7 @@ pub fn next_action(known: &[Revision]) -> ReleaseAction {
 #[must_use]
 pub fn is_upgrade_requested(intent: &Intent, deployed: impl FnOnce() -> Option<ReleaseIdentity>) -> bool {
     let requested = &intent.input.requests.upgrade;
-    requested.is_some() && deployed().is_none_or(|it| it.upgrade_request != *requested)
+    requested.is_some() && deployed().is_none_or(|it| it.revision.upgrade_request != *requested)
 }
 
 /// The last revision, as a plan is compared with it that is applied even if it is the same. That ends a rollback.
@@ -107,30 +107,31 @@ pub fn rendered_identity(
     render: RenderResult<'_>,
     intent: &Intent,
 ) -> ReleaseIdentity {
-    identity.generated_values = Some(render.generated_values);
+    identity.generated.values = Some(render.generated_values);
     identity.render = render.context;
-    identity.replaced_version.clone_from(&intent.input.observed.replaced_version);
-    identity.hold = intent.input.restored().map(|it| it.hold.clone());
-    identity.upgrade_request = intent.input.requests.upgrade.clone().or(identity.upgrade_request);
+    identity.revision.replaced_version.clone_from(&intent.input.observed.replaced_version);
+    identity.revision.hold = intent.input.restored().map(|it| it.hold.clone());
+    identity.revision.upgrade_request = intent.input.requests.upgrade.clone().or(identity.revision.upgrade_request);
     identity.attachments = AppliedAttachments {
         all: source.attachments.to_vec(),
         have_delete_hooks: source.attachments_have_delete_hooks,
         changes: render.changes.iter().take(RECORDED_CHANGES_MAX).cloned().collect(),
     };
     // Adding the marks to the objects of an existing release would be an upgrade.
-    identity.has_helm_marks |= source.uses_helm_values && lineage != Lineage::Own;
-    identity.package_hooks = Some(source.hooks.clone());
-    identity.hook_object_names = source.object_names;
-    identity.requested_permissions = Some(source.requested.to_vec());
-    identity.module_repository.clone_from(&source.module_repository);
+    identity.conventions.has_helm_marks |= source.uses_helm_values && lineage != Lineage::Own;
+    identity.hooks.names = Some(source.hooks.clone());
+    identity.conventions.hook_object_names = source.object_names;
+    identity.authority.requested_permissions = Some(source.requested.to_vec());
+    identity.authority.module_repository.clone_from(&source.module_repository);
     // They are large and shared, so they are added only when a record is written.
     identity.chart_values = Map::new();
-    identity.is_standalone = intent.mode == ReconcileMode::Once;
-    identity.uninstall_needs_package = identity.is_standalone && source.uninstall_work != UninstallWork::Nothing;
-    identity.uninstall_work = Some(source.uninstall_work);
-    identity.revision_hooks.clone_from(&source.revision_hooks);
-    if identity.is_standalone {
-        identity.helm_values = without_taken_back(&identity.helm_values, intent.input.settings());
+    identity.revision.is_standalone = intent.mode == ReconcileMode::Once;
+    identity.hooks.uninstall_needs_package =
+        identity.revision.is_standalone && source.uninstall_work != UninstallWork::Nothing;
+    identity.hooks.uninstall_work = Some(source.uninstall_work);
+    identity.hooks.revision_hooks.clone_from(&source.revision_hooks);
+    if identity.revision.is_standalone {
+        identity.from_helm.values = without_taken_back(&identity.from_helm.values, intent.input.settings());
     }
     identity
 }
@@ -165,8 +166,8 @@ pub fn check_restored_package(deployed: Option<RecordedChange>, package_digest: 
 
 /// Adds what the identity of a release asks for to its rendered objects.
 pub fn mark_objects(application: &ApplicationId, identity: &ReleaseIdentity, objects: &mut [Rendered]) {
-    apply_pins(&identity.pinned_annotations, objects);
-    if identity.has_helm_marks {
+    apply_pins(&identity.from_helm.pinned_annotations, objects);
+    if identity.conventions.has_helm_marks {
         helm_marks::add(application, objects);
     }
 }
@@ -178,8 +179,8 @@ pub fn planned_identity<'a>(
     exemptions: Exemptions,
     objects: impl Iterator<Item = &'a Value>,
 ) -> ReleaseIdentity {
-    identity.exemptions = Some(exemptions);
-    identity.claim_templates.extend(objects.flat_map(data_loss::claim_templates));
+    identity.authority.exemptions = Some(exemptions);
+    identity.ownership.claim_templates.extend(objects.flat_map(data_loss::claim_templates));
     identity
 }
 
@@ -249,36 +250,37 @@ pub fn restored_identity(
     intent: &Intent,
 ) -> ReleaseIdentity {
     let requests = &intent.input.requests;
-    identity.requested_permissions = Some(target.requested);
+    identity.authority.requested_permissions = Some(target.requested);
     identity.chart_values = target.chart_values;
-    identity.hold = target.hold;
-    identity.replaced_version.clone_from(&intent.input.observed.replaced_version);
-    let change = target.identity.as_ref().and_then(|it| it.change.clone());
+    identity.revision.hold = target.hold;
+    identity.revision.replaced_version.clone_from(&intent.input.observed.replaced_version);
+    let change = target.identity.as_ref().and_then(|it| it.revision.change.clone());
     let is_follow_up = intent.input.rollback_to().is_none();
-    identity.change = change.map(|it| RecordedChange { id: intent.change_id().to_owned(), is_follow_up, ..it });
+    identity.revision.change =
+        change.map(|it| RecordedChange { id: intent.change_id().to_owned(), is_follow_up, ..it });
     // An upgrade that was requested before the rollback must not undo it.
-    identity.upgrade_request = requests.upgrade.clone().or(identity.upgrade_request);
-    identity.basis = target.identity.as_ref().and_then(|it| RenderBasis::restored(intent, it));
-    let target_work = target.identity.as_ref().and_then(|it| it.uninstall_work);
-    identity.uninstall_work = UninstallWork::of_all([identity.uninstall_work, target_work]);
+    identity.revision.upgrade_request = requests.upgrade.clone().or(identity.revision.upgrade_request);
+    identity.revision.basis = target.identity.as_ref().and_then(|it| RenderBasis::restored(intent, it));
+    let target_work = target.identity.as_ref().and_then(|it| it.hooks.uninstall_work);
+    identity.hooks.uninstall_work = UninstallWork::of_all([identity.hooks.uninstall_work, target_work]);
     let Some(restored) = target.identity else {
         identity.attachments = AppliedAttachments::default();
         if requests.resets_values || intent.mode == ReconcileMode::Once {
-            identity.helm_values = target.settings.as_object().cloned().unwrap_or_default();
+            identity.from_helm.values = target.settings.as_object().cloned().unwrap_or_default();
         }
         return identity;
     };
     identity.attachments = restored.attachments;
-    identity.helm_values = restored.helm_values;
-    if restores_inputs(intent) || identity.change.is_some() {
+    identity.from_helm.values = restored.from_helm.values;
+    if restores_inputs(intent) || identity.revision.change.is_some() {
         identity.render = restored.render;
     }
-    if intent.mode == ReconcileMode::Once || identity.hold.as_ref().is_some_and(|it| !it.is_frozen) {
+    if intent.mode == ReconcileMode::Once || identity.revision.hold.as_ref().is_some_and(|it| !it.is_frozen) {
         // The spec, if there is one, no longer decides these.
-        identity.integer_settings = restored.integer_settings;
-        identity.package_hooks = restored.package_hooks;
-        identity.revision_hooks = restored.revision_hooks;
-        identity.uninstall_needs_package = restored.uninstall_needs_package;
+        identity.settings.integers = restored.settings.integers;
+        identity.hooks.names = restored.hooks.names;
+        identity.hooks.revision_hooks = restored.hooks.revision_hooks;
+        identity.hooks.uninstall_needs_package = restored.hooks.uninstall_needs_package;
     }
     identity
 }
@@ -315,29 +317,29 @@ pub fn kept_identity(
     recorded: Option<ReleaseIdentity>,
     intent: &Intent,
 ) -> Option<ReleaseIdentity> {
-    planned.change = recorded.as_ref().and_then(|it| it.change.clone()).or(planned.change);
+    planned.revision.change = recorded.as_ref().and_then(|it| it.revision.change.clone()).or(planned.revision.change);
     if standing == Standing::HeldBack || intent.input.is_in_maintenance() {
         // The objects do not follow this render.
-        planned.basis = recorded.as_ref().and_then(|it| it.basis.clone());
+        planned.revision.basis = recorded.as_ref().and_then(|it| it.revision.basis.clone());
     }
     match standing {
         Standing::Changed => return None,
         // The values belong to the settings and the version of the record. Only missing ones are filled in.
         Standing::Unchanged if recorded_values.is_empty() => {}
         Standing::Unchanged => planned.chart_values = recorded_values,
-        Standing::HeldBack if recorded.as_ref().is_some_and(|it| it.hold.is_some()) => return None,
+        Standing::HeldBack if recorded.as_ref().is_some_and(|it| it.revision.hold.is_some()) => return None,
         // The rollbacks of 0.1.3 and earlier hold only against one render, which any value of a hook can change.
         Standing::HeldBack => {
-            planned.hold = Some(Hold { spec: intent.input.decision_digest(), is_frozen: true });
-            planned.change = None;
+            planned.revision.hold = Some(Hold { spec: intent.input.decision_digest(), is_frozen: true });
+            planned.revision.change = None;
             planned.chart_values = recorded_values;
-            let recorded_work = recorded.as_ref().and_then(|it| it.uninstall_work);
-            planned.uninstall_work = UninstallWork::of_all([planned.uninstall_work, recorded_work]);
+            let recorded_work = recorded.as_ref().and_then(|it| it.hooks.uninstall_work);
+            planned.hooks.uninstall_work = UninstallWork::of_all([planned.hooks.uninstall_work, recorded_work]);
             // They made the objects of the record, and the gate checks them when those are restored.
-            let requested = recorded.as_ref().and_then(|it| it.requested_permissions.clone());
-            planned.requested_permissions = requested.or(planned.requested_permissions);
+            let requested = recorded.as_ref().and_then(|it| it.authority.requested_permissions.clone());
+            planned.authority.requested_permissions = requested.or(planned.authority.requested_permissions);
             if let Some(recorded) = &recorded {
-                planned.helm_values.clone_from(&recorded.helm_values);
+                planned.from_helm.values.clone_from(&recorded.from_helm.values);
             }
             planned.attachments = recorded.map(|it| it.attachments).unwrap_or_default();
         }

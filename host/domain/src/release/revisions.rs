@@ -155,16 +155,17 @@ impl<'a> ComparedRender<'a> {
         let Some(recorded) = is_of_rollback.then(identity).flatten() else { return revision };
         // The digest of a rollback lacks the contents of `crds/`, which it does not apply.
         let output = |it: &ReleaseIdentity| it.render.as_ref()?.output.clone();
-        let origin = |it: &ReleaseIdentity| Some((it.render.as_ref()?.revision, it.change.as_ref()?.package.clone()));
+        let origin =
+            |it: &ReleaseIdentity| Some((it.render.as_ref()?.revision, it.revision.change.as_ref()?.package.clone()));
         let is_repeated = match output(&recorded) {
             Some(digest) => Some(digest) == output(self.identity),
             // A render keeps an earlier revision number only if it gives the recorded objects.
             None => origin(&recorded).is_some() && origin(&recorded) == origin(self.identity),
         };
-        if is_repeated && recorded.change.is_some() && revision.maintenance == self.maintenance {
+        if is_repeated && recorded.revision.change.is_some() && revision.maintenance == self.maintenance {
             revision.digest = self.digest;
         }
-        if recorded.hold.is_some() {
+        if recorded.revision.hold.is_some() {
             revision.set_aside = (self.is_frozen && revision.digest != self.digest).then_some(self.unlabelled);
         }
         revision

@@ -22,8 +22,10 @@ pub fn lost_approvals(
     current: &[Approval],
 ) -> Vec<Approval> {
     let ApprovalRequest { application, repository, package, .. } = subject;
-    let permissions =
-        ApprovalRequest { permissions: revision.requested_permissions.as_deref().unwrap_or_default(), ..subject };
+    let permissions = ApprovalRequest {
+        permissions: revision.authority.requested_permissions.as_deref().unwrap_or_default(),
+        ..subject
+    };
     let attached = &revision.attachments.all;
     let attachments = AttachmentRequest { application, repository, package, references: references(attached) };
     let mut lost = Vec::new();

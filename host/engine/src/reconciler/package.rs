@@ -166,7 +166,7 @@ impl Packages {
         identity: Option<&ReleaseIdentity>,
     ) -> Publication {
         let data = self.data();
-        let adopted = identity.map_or(&data.helm_values, |it| &it.helm_values);
+        let adopted = identity.map_or(&data.helm_values, |it| &it.from_helm.values);
         Publication {
             settings: Arc::new(without_helm_values(effective, intent.input.settings(), adopted)),
             inherited_values: value_pointers(&inherited_values(adopted, intent.input.settings())),

@@ -193,7 +193,7 @@ pub(crate) async fn suspended_without_records(
 /// The values that the release has from Helm and from its hooks.
 pub(crate) fn values(history: &[Record], suspended: Option<SuspendedRelease>) -> (Map<String, Value>, Patches) {
     match Record::identity_of(history) {
-        Some(identity) => (identity.helm_values, hook_values(history)),
+        Some(identity) => (identity.from_helm.values, hook_values(history)),
         None => suspended.map(saved_values).unwrap_or_default(),
     }
 }
@@ -216,7 +216,7 @@ pub(crate) fn hook_values(history: &[Record]) -> Patches {
 fn saved_values(mut saved: SuspendedRelease) -> (Map<String, Value>, Patches) {
     saved.hook_values.attribute_to(&saved.identity.attachments.all);
     saved.hook_values.mark_generated(&saved.manifests);
-    (saved.identity.helm_values, saved.hook_values)
+    (saved.identity.from_helm.values, saved.hook_values)
 }
 
 /// Saves what the release needs to resume after its records are deleted, and returns whether there was a reason to.

@@ -70,8 +70,9 @@ impl RevisionMask {
     /// are in no record.
     pub(crate) fn new(history: &[Record], redactor: &Redactor, known: &Secrets, reads_secrets: bool) -> Self {
         // Records of Helm and of 0.1.0 do not say what their package could read.
-        let reads =
-            |it: &Record| it.identity().and_then(|it| it.requested_permissions).is_none_or(|it| reads_objects(&it));
+        let reads = |it: &Record| {
+            it.identity().and_then(|it| it.authority.requested_permissions).is_none_or(|it| reads_objects(&it))
+        };
         let reads_secrets = reads_secrets || history.iter().any(reads);
         let origins = reads_secrets.then(|| LineOrigins::new(history, Arc::clone(&redactor.known().rendered)));
         Self { origins, ..Self::of_known(history, known) }

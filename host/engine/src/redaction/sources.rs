@@ -77,8 +77,8 @@ impl Redactor {
     pub fn add_record(&self, record: &Record, package: Option<&Package>) {
         self.add(|known| &mut known.names, [record.application.namespace(), record.application.name()]);
         if let Some(identity) = record.identity() {
-            self.add_paths(identity.secret_settings);
-            let generated = identity.generated_values.and_then(|it| serde_json::from_value::<GeneratedValues>(it).ok());
+            self.add_paths(identity.settings.secrets);
+            let generated = identity.generated.values.and_then(|it| serde_json::from_value::<GeneratedValues>(it).ok());
             self.add_texts(generated.iter().flat_map(|it| it.secrets()));
         }
         self.add_settings(&record.settings, package);

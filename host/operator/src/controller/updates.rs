@@ -129,7 +129,7 @@ impl Updater {
                 let version = version.unwrap_or_default();
                 let mut status = state.status.clone().resumed(&state.spec, &version);
                 if let Some(replaced) =
-                    deployed.filter(|_| had_finalizer).and_then(|it| it.identity()?.replaced_version)
+                    deployed.filter(|_| had_finalizer).and_then(|it| it.identity()?.revision.replaced_version)
                 {
                     status = status.restored(&state.spec, &version, &replaced);
                 }

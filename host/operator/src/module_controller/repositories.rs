@@ -130,7 +130,7 @@ impl Resolver<'_> {
         for name in cluster.module_releases(namespace).await?.into_iter().filter(|name| !used.contains_key(name)) {
             let Ok(id) = ApplicationId::module(namespace, &name) else { continue };
             let origin = cluster.latest_release(&id).await?.and_then(|record| {
-                let repository = record.identity()?.module_repository?;
+                let repository = record.identity()?.authority.module_repository?;
                 Some(Origin { repository, version: record.package.1.parse().ok()?, digest: None })
             });
             origins.insert(name, origin);

@@ -55,7 +55,7 @@ impl<'a> Approvals<'a> {
         let installed = installed(release);
         // Without the records, only the Application shows that something may be installed.
         let is_unknown = release.application.is_some() && release.unreadable.is_some();
-        let requested = installed.as_ref().map(|it| it.requested_permissions.as_deref().unwrap_or_default());
+        let requested = installed.as_ref().map(|it| it.authority.requested_permissions.as_deref().unwrap_or_default());
         decided.of_permissions =
             of_permissions(&decided.request(), requested.or(is_unknown.then_some(&[][..])), &existing);
         if is_revoked_for_neighbour(&package, &release.neighbours, &existing)

@@ -42,7 +42,7 @@ pub(super) fn permissions(release: &Release) -> Vec<Permission> {
 }
 
 pub(super) fn permissions_of(revision: Option<&Record>) -> Vec<Permission> {
-    revision.and_then(Record::identity).and_then(|it| it.requested_permissions).unwrap_or_default()
+    revision.and_then(Record::identity).and_then(|it| it.authority.requested_permissions).unwrap_or_default()
 }
 
 pub(super) fn role(cluster: &Cluster, release: &Release) -> InstallRole {

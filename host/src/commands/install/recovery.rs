@@ -114,7 +114,7 @@ pub(super) async fn in_this_process(
     }
     let undo = async {
         let current = Box::pin(Release::find(session, release.id.namespace(), &release.name, true)).await?;
-        let last_request = current.history.last().and_then(Record::identity).and_then(|it| it.upgrade_request);
+        let last_request = current.history.last().and_then(Record::identity).and_then(|it| it.revision.upgrade_request);
         if last_request.is_none() || last_request != request.upgrade_id {
             return Ok("the command has made no revision, or another has followed it, so nothing was undone".to_owned());
         }

@@ -291,8 +291,9 @@ async fn in_this_process(
     let identity = revision.identity();
     let package = Box::pin(installed::package(args.package.as_ref(), &args.source, revision)).await?;
     // An operator's record does not say whether its package has delete hooks, and neither does one without an identity.
-    let has_own_hooks =
-        identity.as_ref().map_or(!revision.written_by_helm, |it| it.uninstall_needs_package || !it.is_standalone);
+    let has_own_hooks = identity
+        .as_ref()
+        .map_or(!revision.written_by_helm, |it| it.hooks.uninstall_needs_package || !it.revision.is_standalone);
     let has_hooks_outside = delete_hooks(revision).any(|it| it.namespace != release.id.namespace());
     if package.is_none() && !args.no_hooks && (has_own_hooks || has_hooks_outside) {
         return Err(Report::new(

@@ -49,7 +49,7 @@ struct Settings {
 
 /// Whether the values that the release was adopted with, or is about to be, stop applying. `None` changes nothing about that.
 pub(super) fn resets_adopted(request: &Request<'_>, release: &Release) -> Option<bool> {
-    let has_adopted = |record: &Record| record.identity().is_none_or(|it| !it.helm_values.is_empty());
+    let has_adopted = |record: &Record| record.identity().is_none_or(|it| !it.from_helm.values.is_empty());
     let may_have_adopted = request.args.take_ownership
         || (release.application.is_some() && release.unreadable.is_some())
         || release.current().is_some_and(has_adopted);
@@ -82,7 +82,7 @@ pub(super) fn set(
             ));
         }
     }
-    let adopted = identity.map(|it| Value::Object(it.helm_values)).unwrap_or_default();
+    let adopted = identity.map(|it| Value::Object(it.from_helm.values)).unwrap_or_default();
     let mut given = request.values.settings.clone();
     remove_nulled(&mut settings, &mut given, &adopted);
     barbless_template::merge(&mut settings, given.clone());
@@ -125,7 +125,8 @@ fn current(release: &Release, reconciler: Reconciler) -> Result<Settings, Report
     }
     let Some(record) = release.current() else { return Ok(Settings::default()) };
     let identity = record.identity();
-    let is_secret = identity.as_ref().is_some_and(|it| !it.secret_settings.is_empty() || !it.helm_values.is_empty());
+    let is_secret =
+        identity.as_ref().is_some_and(|it| !it.settings.secrets.is_empty() || !it.from_helm.values.is_empty());
     let values = match reconciler {
         Reconciler::Operator if release.is_standalone() => Map::new(),
         Reconciler::Operator if is_secret => {
@@ -134,7 +135,7 @@ fn current(release: &Release, reconciler: Reconciler) -> Result<Settings, Report
         }
         Reconciler::Operator | Reconciler::ThisProcess => map_of(&record.settings),
     };
-    Ok(Settings { values, integers: identity.map(|it| it.integer_settings).unwrap_or_default() })
+    Ok(Settings { values, integers: identity.map(|it| it.settings.integers).unwrap_or_default() })
 }
 
 fn of_spec(release: &Release, live: &Value) -> Result<Settings, Report> {
@@ -157,7 +158,7 @@ fn restored(release: &Release, live: &Value, rollback: &Record) -> Result<Settin
             Err(not_reusable("they include those of spec.settingsFrom"))
         };
     }
-    let adopted = rollback.identity().map(|it| it.helm_values).unwrap_or_default();
+    let adopted = rollback.identity().map(|it| it.from_helm.values).unwrap_or_default();
     let values = settings_over(&adopted, &map_of(&rollback.settings));
     let earlier = |it: &&Record| {
         release.history.iter().find(|other| Some(other.revision) == it.rollback_of.filter(|to| *to < it.revision))
@@ -166,7 +167,7 @@ fn restored(release: &Release, live: &Value, rollback: &Record) -> Result<Settin
     if origin.is_none() && !values.is_empty() {
         return Err(not_reusable("they are Helm's, and the Application would show them"));
     }
-    Ok(Settings { values, integers: origin.map(|it| it.integer_settings).unwrap_or_default() })
+    Ok(Settings { values, integers: origin.map(|it| it.settings.integers).unwrap_or_default() })
 }
 
 fn not_reusable(why: &str) -> Report {

@@ -132,7 +132,7 @@ impl<'a> DataLossFinder<'a> {
         }
         // The PVCs of a claim template outlive it.
         let Some(record) = self.cluster.latest_release(self.application).await? else { return Ok(false) };
-        let templates = record.identity().map(|it| it.claim_templates).unwrap_or_default();
+        let templates = record.identity().map(|it| it.ownership.claim_templates).unwrap_or_default();
         let manifests = Vec::from_iter(record.objects.into_iter().map(|it| it.object));
         Ok(is_claim_of(self.application, &manifests, &templates, claim))
     }

@@ -2,6 +2,7 @@ use barbless_api::crd::RevisionCause::{HookValues, Maintenance, Refresh, Repair,
 use serde_json::json;
 
 use super::*;
+use crate::release::RevisionFacts;
 use crate::release::revision::recorded_change;
 
 /// The request, the values and the objects are one letter each. A fourth letter stands for maintenance mode.
@@ -13,7 +14,8 @@ fn identity(letters: &str, cause: RevisionCause) -> ReleaseIdentity {
         output: Some(letters[2..3].to_owned()),
     };
     let origin = Some(RevisionOrigin { cause, requested_by: None });
-    ReleaseIdentity { basis: Some(basis), origin, change: Some(change), ..ReleaseIdentity::new("web".to_owned()) }
+    let revision = RevisionFacts { basis: Some(basis), origin, change: Some(change), ..RevisionFacts::default() };
+    ReleaseIdentity { revision, ..ReleaseIdentity::new("web".to_owned()) }
 }
 
 fn stored(letters: &str, status: ReleaseStatus) -> StoredRevision<'_> {

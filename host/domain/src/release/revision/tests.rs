@@ -26,14 +26,14 @@ fn identity(lineage: Lineage, mode: ReconcileMode) -> ReleaseIdentity {
 
 #[test]
 fn only_a_new_or_adopted_release_gains_the_marks_of_helm() {
-    let has_marks = |lineage| identity(lineage, ReconcileMode::Continuous).has_helm_marks;
+    let has_marks = |lineage| identity(lineage, ReconcileMode::Continuous).conventions.has_helm_marks;
     assert_eq!([Lineage::New, Lineage::Adopted, Lineage::Own].map(has_marks), [true, true, false]);
 }
 
 #[test]
 fn only_a_release_without_an_operator_records_that_its_uninstall_needs_the_package() {
-    assert!(identity(Lineage::New, ReconcileMode::Once).uninstall_needs_package);
-    assert!(!identity(Lineage::New, ReconcileMode::Continuous).uninstall_needs_package);
+    assert!(identity(Lineage::New, ReconcileMode::Once).hooks.uninstall_needs_package);
+    assert!(!identity(Lineage::New, ReconcileMode::Continuous).hooks.uninstall_needs_package);
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn a_record_keeps_the_values_that_made_its_objects() {
 fn a_rollback_that_holds_keeps_the_request_of_its_own_version() {
     let requesting = |permissions: Value| {
         let mut identity = ReleaseIdentity::new("web".to_owned());
-        identity.requested_permissions = serde_json::from_value(permissions).unwrap();
+        identity.authority.requested_permissions = serde_json::from_value(permissions).unwrap();
         identity
     };
     let recorded = requesting(json!([{"apiGroups": [""], "kinds": ["Secret"], "verbs": ["watch"]}]));
@@ -79,5 +79,5 @@ fn a_rollback_that_holds_keeps_the_request_of_its_own_version() {
         Some(recorded.clone()),
         &Intent::default(),
     );
-    assert_eq!(kept.unwrap().requested_permissions, recorded.requested_permissions);
+    assert_eq!(kept.unwrap().authority.requested_permissions, recorded.authority.requested_permissions);
 }

@@ -181,7 +181,7 @@ impl Prediction {
             notes.extend(own.and_then(|it| surviving_account(&rendered.object, it)));
         }
         if let Some(planned) = &run.planned {
-            let has_operator = !planned.identity.is_standalone;
+            let has_operator = !planned.identity.revision.is_standalone;
             if run.applies && has_operator {
                 notes.extend(planned.repairs.repair_notes(&planned.plan, &foreseen));
             }

@@ -93,7 +93,7 @@ pub(crate) async fn report_widening(
     let manifest = &package.manifest;
     let version = manifest.version.to_string();
     let active = active.map(|it| it.manifest.permissions.clone());
-    let recorded = || deployed?.identity()?.requested_permissions;
+    let recorded = || deployed?.identity()?.authority.requested_permissions;
     let Some(before) = active.or_else(recorded).filter(|_| deployed.is_some()) else { return };
     if let Some(warning) = widened(&instance.id, &version, &manifest.permissions, &before) {
         env.warn(warning).await;

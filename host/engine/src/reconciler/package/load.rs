@@ -96,7 +96,7 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     // A dry run knows no status either, and has no UID. The folders of the operator are not pinned.
     let is_pinned = packages.env.instance.uid.is_some() && intent.input.spec.package_repository_name.is_some();
     if let Some(record) = deployed.filter(|it| intent.is_restore() && is_pinned && it.package.1 == found) {
-        revision::check_restored_package(record.identity().and_then(|it| it.change), &loaded.package.digest)?;
+        revision::check_restored_package(record.identity().and_then(|it| it.revision.change), &loaded.package.digest)?;
     }
     for record in &history {
         packages.env.instance.redactor.add_record(record, Some(&loaded.package));
@@ -155,7 +155,7 @@ pub(crate) async fn load(packages: &Packages, intent: &Intent, version: &str) ->
     let installed = Record::installed(&history).filter(|it| intent.is_uninstalling() && it.is_authentic());
     data.released_settings = installed
         .or_else(|| history.iter().rfind(|it| it.is_authentic()))
-        .map(|record| record.identity().and_then(|it| it.later_settings).unwrap_or_else(|| record.settings.clone()))
+        .map(|record| record.identity().and_then(|it| it.settings.later).unwrap_or_else(|| record.settings.clone()))
         .unwrap_or_default();
     data.helm_values = if intent.input.requests.resets_values { Map::new() } else { helm_values };
     data.recorded = hook_values;
@@ -179,7 +179,7 @@ fn check_foreign_hooks(
     }
     let version = package.manifest.version.to_string();
     let is_of_package = |record: &Record| {
-        let change = record.identity().and_then(|it| it.change);
+        let change = record.identity().and_then(|it| it.revision.change);
         !record.written_by_helm && record.package.1 == version && change.is_none_or(|it| it.package == package.digest)
     };
     let has_run = match history {

@@ -17,8 +17,9 @@ pub(super) fn apply(
     history: &[Record],
     suspended: Option<&SuspendedRelease>,
 ) {
-    let stored = Record::identity_of(history).map(|it| it.hook_object_names);
-    let stored = stored.or(suspended.map(|it| it.identity.hook_object_names)).unwrap_or(ObjectNames::Undecided);
+    let stored = Record::identity_of(history).map(|it| it.conventions.hook_object_names);
+    let stored =
+        stored.or(suspended.map(|it| it.identity.conventions.hook_object_names)).unwrap_or(ObjectNames::Undecided);
     // Hooks can create objects before any record is written.
     let earlier = match (stored, active) {
         (ObjectNames::Unknown | ObjectNames::Undecided, Some(active)) => active.object_names,

@@ -15,7 +15,7 @@ pub(super) fn of_history(redactor: &Redactor, package: &Package, history: &[Reco
     let is_running = history.iter().any(|it| it.status == ReleaseStatus::Deployed);
     let succeeded = |it: &&Record| matches!(it.status, ReleaseStatus::Deployed | ReleaseStatus::Superseded);
     for record in history.iter().filter(|_| is_running).filter(succeeded) {
-        redactor.add_paths(record.identity().map(|it| it.secret_settings).unwrap_or_default());
+        redactor.add_paths(record.identity().map(|it| it.settings.secrets).unwrap_or_default());
         redactor.add_settings(&record.settings, Some(package));
         transition.record(
             applied(redactor, &record.package.1, &record.settings),

@@ -25,7 +25,7 @@ pub(crate) enum EditFate {
 }
 
 fn values_of(identity: &ReleaseIdentity) -> Option<GeneratedValues> {
-    GeneratedValues::deserialize(identity.generated_values.as_ref()?).ok().filter(|it| !it.is_empty())
+    GeneratedValues::deserialize(identity.generated.values.as_ref()?).ok().filter(|it| !it.is_empty())
 }
 
 pub(crate) fn generated_keys(identity: &ReleaseIdentity) -> GeneratedKeys {
@@ -185,5 +185,5 @@ pub(crate) async fn restore(
 pub(crate) fn adopt(env: &Environment, edits: &SecretEdits, identity: &mut ReleaseIdentity) {
     let Some(mut values) = values_of(identity).filter(|_| !edits.is_empty()) else { return };
     values.follow_edits_of(&Vec::from_iter(edits.secrets().map(|(_, secret)| secret)), env.id.namespace());
-    identity.generated_values = Some(serde_json::json!(values));
+    identity.generated.values = Some(serde_json::json!(values));
 }

@@ -31,7 +31,7 @@ pub(crate) fn pending<'a>(intent: &Intent, history: &'a [Record]) -> Option<Adop
 
 /// The integers of the next revision. If it adopts a release of Helm's, they include those that Helm rendered it with.
 pub(super) async fn find_integers(renderer: &ReleaseRenderer<'_>, state: &ReleaseState) -> Result<Integers, Failure> {
-    let known = renderer.identity.integer_settings.clone();
+    let known = renderer.identity.settings.integers.clone();
     // The record of a standalone release names its integers.
     let helm = Record::awaiting_adoption(renderer.history).filter(|it| !it.is_standalone());
     let Some(helm) = helm.filter(|_| renderer.package.package.has_chart) else { return Ok(known) };
@@ -42,7 +42,7 @@ pub(super) async fn find_integers(renderer: &ReleaseRenderer<'_>, state: &Releas
     let seed = renderer.release.env.instance.seed()?;
     let now = renderer.release.env.instance.now();
     while let Some(trial) = search.next_trial() {
-        identity.integer_settings = trial;
+        identity.settings.integers = trial;
         let objects = ReleaseRenderer { identity: &identity, ..*renderer }.template_objects(state, seed, now).await?;
         search.record(objects.as_ref().map(|all| all.iter().map(|it| &it.object)));
     }

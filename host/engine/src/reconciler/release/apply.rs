@@ -120,8 +120,8 @@ pub(crate) async fn apply(
         request: planned.retries.request.clone(),
         last_revision: planned.released.as_ref().map(|it| it.revision),
         rollback_of: None,
-        set_aside: identity.hold.as_ref().map(|_| planned.plan.digest.as_str()),
-        seed: planned.identity.seed.as_deref(),
+        set_aside: identity.revision.hold.as_ref().map(|_| planned.plan.digest.as_str()),
+        seed: planned.identity.generated.seed.as_deref(),
         patches: &patches,
         take_over: intent.input.requests.take_over,
         outputs: patches.outputs(),
@@ -203,11 +203,11 @@ pub(super) async fn deploy(
     let redactor = &release.env.instance.redactor;
     // A rollback applies objects and settings that this process has not rendered.
     if let Some(identity) = &mut identity {
-        redactor.add_paths(&identity.secret_settings);
-        identity.secret_settings = redactor.paths();
-        identity.exemptions = Some(release.gate.exemptions());
-        identity.later_settings = None;
-        identity.origin = Some(Box::pin(origin::find(&release.env, intent, content.cause)).await);
+        redactor.add_paths(&identity.settings.secrets);
+        identity.settings.secrets = redactor.paths();
+        identity.authority.exemptions = Some(release.gate.exemptions());
+        identity.settings.later = None;
+        identity.revision.origin = Some(Box::pin(origin::find(&release.env, intent, content.cause)).await);
     }
     redactor.add_settings(revision.settings, None);
     redactor.add_revision(revision.settings, plan.objects().map(|it| &it.object));
@@ -235,7 +235,8 @@ pub(super) async fn deploy(
     let (mut attempt, forwarded) = attempt::begin(release, intent, content.request, content.cause, deadline);
     attempt.retry_limit = content.retry_limit;
     attempt.expected_claims = admitted.expected_claims().clone();
-    attempt.fails_early = Actor::of(intent).rules().fails_early || identity.is_none_or(|it| !it.has_helm_marks);
+    attempt.fails_early =
+        Actor::of(intent).rules().fails_early || identity.is_none_or(|it| !it.conventions.has_helm_marks);
     attempt.generated_keys = identity.map(edited_secrets::generated_keys).unwrap_or_default();
     edited_secrets::watch(&release.env, intent, identity);
     let progress = attempt.progress.subscribe();

@@ -31,8 +31,9 @@ pub(crate) async fn render(
         let superseded = release.env.cluster.supersede(last, Timestamp::now()).await;
         superseded.map_err(|error| Failure::new(error.reason(), error.chain()))?;
     }
-    for warning in &planned.identity.permission_warnings {
-        if last.as_ref().and_then(Record::identity).is_none_or(|it| !it.permission_warnings.contains(warning)) {
+    for warning in &planned.identity.authority.permission_warnings {
+        if last.as_ref().and_then(Record::identity).is_none_or(|it| !it.authority.permission_warnings.contains(warning))
+        {
             release.env.warn(Code::PermissionTooWide.failure(warning)).await;
         }
     }
@@ -59,10 +60,10 @@ pub(crate) async fn render(
         if let Some(identity) = identity.as_mut().filter(|_| standing == Standing::Unchanged) {
             let settings = release.packages.documents().settings;
             let has_hooks = release.packages.current()?.all_hooks().next().is_some();
-            identity.later_settings = (has_hooks && *settings != last.settings).then(|| (*settings).clone());
+            identity.settings.later = (has_hooks && *settings != last.settings).then(|| (*settings).clone());
             // Without hooks of either kind, nothing but the name of a cause depends on it. That is not worth a write.
             if !has_hooks && planned.plan.hooks.values().all(Vec::is_empty) {
-                identity.basis = last.identity().and_then(|it| it.basis);
+                identity.revision.basis = last.identity().and_then(|it| it.revision.basis);
             }
         }
         keep_state(release, last, identity.as_ref()).await;
@@ -77,7 +78,7 @@ pub(crate) async fn render(
         && last
             .as_ref()
             .and_then(Record::identity)
-            .is_some_and(|it| !intent.input.requests.rotations.is_subset(&it.rotations))
+            .is_some_and(|it| !intent.input.requests.rotations.is_subset(&it.generated.rotations))
     {
         release
             .env

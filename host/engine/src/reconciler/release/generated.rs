@@ -48,7 +48,7 @@ pub(super) async fn load(
         (state.lookup_mask, state.frozen) = (mask.unwrap_or_default(), true);
         (state.deployed, state.suspended) = (suspended.manifests.clone(), suspended.manifests);
     }
-    match &identity.generated_values {
+    match &identity.generated.values {
         Some(stored) => {
             // The error of the parser would quote values.
             state.values = Deserialize::deserialize(stored).map_err(|_| {
@@ -57,7 +57,7 @@ pub(super) async fn load(
             })?;
         }
         None => {
-            state.import_seed = identity.seed.as_deref().and_then(Seed::parse).map(|seed| seed.0);
+            state.import_seed = identity.generated.seed.as_deref().and_then(Seed::parse).map(|seed| seed.0);
             state.import_from = recorded_manifests(history, &state);
         }
     }
@@ -68,9 +68,10 @@ pub(super) async fn load(
     if has_values && Record::awaiting_adoption(history).is_none() {
         let requests = intent.input.requests.rotations.clone();
         let deployed = super::stored::deployed(history);
-        let mut done = deployed.and_then(Record::identity).map(|it| it.rotations).unwrap_or_default();
-        let is_rollback = requests != identity.rotations && deployed.is_some_and(|it| it.rollback_of.is_some());
-        for item in &identity.rotations - &done {
+        let mut done = deployed.and_then(Record::identity).map(|it| it.generated.rotations).unwrap_or_default();
+        let is_rollback =
+            requests != identity.generated.rotations && deployed.is_some_and(|it| it.rollback_of.is_some());
+        for item in &identity.generated.rotations - &done {
             let earlier = Box::pin(before_unwritten_rotation(env, history, &item)).await?;
             match BegunRotation::of(&item, &requests, earlier.is_some()) {
                 BegunRotation::Withdrawn => {
@@ -86,10 +87,10 @@ pub(super) async fn load(
             let (secret, key) = rendering::rotation_target(item);
             state.rotations.push((secret.to_owned(), key.map(str::to_owned)));
         }
-        identity.rotations = rendering::remembered_rotations(requests, done, is_rollback);
+        identity.generated.rotations = rendering::remembered_rotations(requests, done, is_rollback);
     } else if state.values.is_empty() && state.import_from.is_empty() {
         // The values will be new anyway. Rotating them at the next render would lock out a database that already uses them.
-        identity.rotations.clone_from(&intent.input.requests.rotations);
+        identity.generated.rotations.clone_from(&intent.input.requests.rotations);
     }
     let applied = super::stored::last_applied(history);
     Box::pin(edited_secrets::restore(env, history, applied, &unwritten, &mut state)).await?;
@@ -104,20 +105,23 @@ pub(super) async fn withdraw_rotations(
     history: &[Record],
     identity: &mut ReleaseIdentity,
 ) -> Result<(), Failure> {
-    let stored = identity.generated_values.as_ref().and_then(|it| GeneratedValues::deserialize(it).ok());
+    let stored = identity.generated.values.as_ref().and_then(|it| GeneratedValues::deserialize(it).ok());
     let Some(mut values) = stored else { return Ok(()) };
-    for item in &identity.rotations - &intent.input.requests.rotations {
+    for item in &identity.generated.rotations - &intent.input.requests.rotations {
         if let Some(earlier) = Box::pin(before_unwritten_rotation(env, history, &item)).await? {
             undo_rotation(&mut values, &item, &earlier);
-            identity.rotations.remove(&item);
-            identity.generated_values = Some(serde_json::json!(values));
+            identity.generated.rotations.remove(&item);
+            identity.generated.values = Some(serde_json::json!(values));
         }
     }
     Ok(())
 }
 
 pub(super) fn pending_rotations(intent: &Intent, history: &[Record]) -> PendingRotations {
-    let done = super::stored::deployed(history).and_then(Record::identity).map(|it| it.rotations).unwrap_or_default();
+    let done = super::stored::deployed(history)
+        .and_then(Record::identity)
+        .map(|it| it.generated.rotations)
+        .unwrap_or_default();
     PendingRotations::new(&intent.input.requests.rotations, &done)
 }
 
@@ -134,8 +138,8 @@ async fn before_unwritten_rotation(
 ) -> Result<Option<GeneratedValues>, Failure> {
     let (secret, _) = rendering::rotation_target(item);
     let Some(deployed) = super::stored::deployed(history) else { return Ok(None) };
-    let identity = deployed.identity().filter(|it| !it.rotations.contains(item));
-    let earlier = identity.and_then(|it| GeneratedValues::deserialize(it.generated_values?).ok());
+    let identity = deployed.identity().filter(|it| !it.generated.rotations.contains(item));
+    let earlier = identity.and_then(|it| GeneratedValues::deserialize(it.generated.values?).ok());
     let recorded = Record::manifests_of(std::slice::from_ref(deployed))
         .into_iter()
         .find(|it| it.target.gvk.is_core("Secret") && it.target.name == secret);
@@ -151,7 +155,7 @@ async fn before_unwritten_rotation(
 pub(super) fn rotated_since(history: &[Record], revision: u32, current: Option<ReleaseIdentity>) -> Vec<String> {
     let Some(target) = history.iter().find(|it| it.revision == revision) else { return Vec::new() };
     let values = |identity: Option<ReleaseIdentity>| -> GeneratedValues {
-        identity.and_then(|it| serde_json::from_value(it.generated_values?).ok()).unwrap_or_default()
+        identity.and_then(|it| serde_json::from_value(it.generated.values?).ok()).unwrap_or_default()
     };
     // A failed revision counts: it may have written the Secret, and the next render starts from its values.
     let (current, earlier) = (values(current), values(target.identity()));
@@ -175,10 +179,10 @@ pub(super) fn added_since(history: &[Record], target: &Record) -> Vec<String> {
 
 /// Gives an identity the random Job names and Pod metadata of an earlier revision. Values that cannot be read stay as they are.
 pub(super) fn restore_triggers(identity: &mut ReleaseIdentity, target: &Record) {
-    let values = |identity: &ReleaseIdentity| GeneratedValues::deserialize(identity.generated_values.as_ref()?).ok();
+    let values = |identity: &ReleaseIdentity| GeneratedValues::deserialize(identity.generated.values.as_ref()?).ok();
     if let Some((mut current, earlier)) = values(identity).zip(target.identity().as_ref().and_then(values)) {
         current.restore_triggers(earlier);
-        identity.generated_values = Some(serde_json::json!(current));
+        identity.generated.values = Some(serde_json::json!(current));
     }
 }
 
@@ -340,7 +344,7 @@ async fn lost_values(
     let ReleaseRenderer { release, intent, package, history, identity, .. } = *renderer;
     let id = &release.env.id;
     let mut suspects = manifests.new_secret_keys.clone();
-    if !suspects.is_empty() && identity.generated_values.is_some() {
+    if !suspects.is_empty() && identity.generated.values.is_some() {
         for secret in recorded_manifests(history, state).iter().filter(|it| it["kind"] == "Secret") {
             let data = rendering::secret_data(secret);
             suspects.retain(|(secret_name, key)| secret_name != name(secret) || !data.contains_key(key.as_str()));

@@ -198,8 +198,8 @@ impl ReleaseRenderer<'_> {
 
     pub(super) fn plan_options(&self) -> PlanOptions {
         PlanOptions {
-            drops_empty_values: !self.identity.keeps_empty_values,
-            keeps_heritage: self.identity.keeps_heritage,
+            drops_empty_values: !self.identity.conventions.keeps_empty_values,
+            keeps_heritage: self.identity.conventions.keeps_heritage,
             ..PlanOptions::of(&self.intent.input.release())
         }
     }
@@ -275,7 +275,7 @@ impl ReleaseRenderer<'_> {
 
     fn is_of_this_package(&self, record: &Record) -> bool {
         let package = &self.package.package;
-        let change = record.identity().and_then(|it| it.change);
+        let change = record.identity().and_then(|it| it.revision.change);
         record.package.1 == package.manifest.version.to_string() && change.is_none_or(|it| it.package == package.digest)
     }
 
@@ -342,7 +342,7 @@ impl ReleaseRenderer<'_> {
             let input = RenderInput {
                 computed: Computed { digest: digest(&values), settings_digest: digest(&settings), values, settings },
                 now_unix_ms: at.now_unix_ms,
-                seed: self.identity.after_render_seed.as_deref().unwrap_or_default(),
+                seed: self.identity.generated.after_render_seed.as_deref().unwrap_or_default(),
             };
             // A module has applied its CRDs before its first hook.
             let crds = if self.release.env.id.is_module() { Vec::new() } else { std::mem::take(&mut made.definitions) };
@@ -422,10 +422,10 @@ impl ReleaseRenderer<'_> {
             api_versions: capabilities.api_versions(),
             now: Time(at.now_unix_ms),
             seed,
-            integers: identity.integer_settings.clone(),
+            integers: identity.settings.integers.clone(),
             release_name: identity.name.clone(),
-            only_library_subcharts: identity.uses_only_library_subcharts(),
-            certificate_keys: match identity.ecdsa_certificates {
+            only_library_subcharts: identity.conventions.uses_only_library_subcharts(),
+            certificate_keys: match identity.conventions.ecdsa_certificates {
                 true => template::CertificateKeys::Ecdsa,
                 false => template::CertificateKeys::Rsa,
             },

@@ -41,7 +41,7 @@ fn manifests_of(record: &Record) -> impl Iterator<Item = &Value> {
 }
 
 fn values_of(record: &Record) -> GeneratedValues {
-    record.identity().and_then(|it| GeneratedValues::deserialize(it.generated_values?).ok()).unwrap_or_default()
+    record.identity().and_then(|it| GeneratedValues::deserialize(it.generated.values?).ok()).unwrap_or_default()
 }
 
 fn content_in<'a>(manifests: impl Iterator<Item = &'a Value>, secret: &str, key: &str) -> Option<Vec<u8>> {
@@ -180,7 +180,7 @@ pub(super) async fn displaced(
     patches: &Patches,
     history: &[Record],
 ) -> Result<Vec<(ObjectRef, String)>, Failure> {
-    let package_of = |it: &ReleaseIdentity| it.change.as_ref().map(|it| it.package.clone());
+    let package_of = |it: &ReleaseIdentity| it.revision.change.as_ref().map(|it| it.package.clone());
     let has_same_code =
         |it: ReleaseIdentity| package_of(&it) == package_of(identity) && it.attachments.all == identity.attachments.all;
     let deployed = super::stored::deployed(history).filter(|it| !it.patches.is_empty());

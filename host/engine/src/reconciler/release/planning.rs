@@ -101,7 +101,7 @@ impl Planned {
     /// The values that the release was adopted with, and the pointers of all values that templates see as integers.
     #[must_use]
     pub fn adopted_values(&self) -> (serde_json::Map<String, serde_json::Value>, BTreeSet<String>) {
-        (self.identity.helm_values.clone(), self.identity.integer_settings.clone())
+        (self.identity.from_helm.values.clone(), self.identity.settings.integers.clone())
     }
 
     /// Whether the plan equals the deployed revision.
@@ -170,7 +170,7 @@ impl Planned {
             // The result is the same whether it exists or not.
             if is_create_only(&definition.object)
                 && edits.is_empty()
-                && schema_fields::is_recorded(&identity.own_definitions, &definition.object)
+                && schema_fields::is_recorded(&identity.ownership.own_definitions, &definition.object)
             {
                 continue;
             }
@@ -184,7 +184,7 @@ impl Planned {
                 continue;
             }
             let replace = if edits.is_empty() { schema_fields::replace } else { schema_fields::replace_edited };
-            let dropped = replace(&mut identity.own_definitions, live.as_ref(), &definition.object);
+            let dropped = replace(&mut identity.ownership.own_definitions, live.as_ref(), &definition.object);
             if let Some(live) = live.filter(|_| !dropped.is_empty()) {
                 let uid = live["metadata"]["uid"].as_str().unwrap_or_default().to_owned();
                 at_risk.narrowed.insert(definition.target.clone(), (uid, dropped));

@@ -234,7 +234,7 @@ async fn with_hooks(release: &Release, record: &Record, plan: Plan) -> Result<Pr
     let loaded = release.packages.current().ok();
     let origin = loaded.as_deref().map_or_else(
         || {
-            let requested = record.identity().and_then(|it| it.requested_permissions).unwrap_or_default();
+            let requested = record.identity().and_then(|it| it.authority.requested_permissions).unwrap_or_default();
             let (package, version) = record.package.clone();
             PlanOrigin {
                 package,

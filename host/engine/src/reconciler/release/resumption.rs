@@ -41,7 +41,7 @@ async fn has_sound_jobs(env: &Environment, attempt: &Record, deployed: Option<&R
 pub(super) fn first_interrupted<'a>(intent: &Intent, history: &'a [Record]) -> Option<&'a Record> {
     let is_of_change = |it: &Record| {
         it.identity()
-            .and_then(|it| it.change)
+            .and_then(|it| it.revision.change)
             .is_some_and(|it| it.id == intent.change_id() && it.inputs == intent.input.inputs_digest())
     };
     let last = history.last().filter(|it| it.is_interrupted() && intent.change.is_some())?;

@@ -38,11 +38,11 @@ pub(super) fn keep_plan(release: &Release, proposal: &Proposal, history: &[Recor
 /// The version whose hooks a rollback has to load first.
 pub(crate) fn package_to_load(release: &Release, intent: &Intent, history: &[Record]) -> Option<String> {
     // A rollback also restores the hooks, unless its objects are frozen.
-    let is_selected = |it: &Record| it.identity().and_then(|it| it.hold).is_some_and(|it| !it.is_frozen);
+    let is_selected = |it: &Record| it.identity().and_then(|it| it.revision.hold).is_some_and(|it| !it.is_frozen);
     let has_current_hooks =
         |it: &Record| it.rollback_of.is_none() || is_selected(it) || intent.mode == ReconcileMode::Once;
     let rendered = history.iter().rfind(|it| it.is_authentic() && has_current_hooks(it))?;
-    let has_hooks = rendered.identity()?.revision_hooks.iter().any(|it| intent.input.wants_revision_hook(it));
+    let has_hooks = rendered.identity()?.hooks.revision_hooks.iter().any(|it| intent.input.wants_revision_hook(it));
     ((has_hooks || intent.undertaking == Undertaking::RollbackAfterAction) && release.packages.current().is_err())
         .then(|| rendered.package.1.clone())
 }

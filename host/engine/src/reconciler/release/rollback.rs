@@ -84,12 +84,13 @@ async fn done(release: &Release, intent: &Intent, history: &[Record]) -> Answer 
 /// What a rollback to `target` holds against. Without a request, it applies a frozen rollback again.
 fn hold_of(intent: &Intent, history: &[Record], target: &Record) -> Option<Hold> {
     fn inputs(record: &Record) -> RevisionInputs<'_> {
-        let (change, hold) = record.identity().map(|it| (it.change, it.hold)).unwrap_or_default();
+        let (change, hold) = record.identity().map(|it| (it.revision.change, it.revision.hold)).unwrap_or_default();
         RevisionInputs { stored: record.stored(), inputs: change.map(|it| it.inputs), hold }
     }
     if intent.input.rollback_to().is_none() {
         return target
             .identity()?
+            .revision
             .hold
             .or_else(|| Some(Hold { spec: intent.input.decision_digest(), is_frozen: true }));
     }
@@ -164,7 +165,10 @@ async fn is_needed(release: &Release, intent: &Intent, history: &[Record], revis
         RollbackVerdict::AlreadyDone if intent.mode == ReconcileMode::Once => Ok(true),
         // An earlier rollback to the same revision does not hold against a newer spec or upgrade.
         RollbackVerdict::AlreadyDone => {
-            let last = history.last().and_then(Record::identity).filter(|it| it.change.is_some() || it.hold.is_some());
+            let last = history
+                .last()
+                .and_then(Record::identity)
+                .filter(|it| it.revision.change.is_some() || it.revision.hold.is_some());
             let has_to_hold = target.is_some_and(|it| hold_of(intent, history, it).is_some());
             Ok(has_to_hold && last.is_some_and(|it| !hold::is_in_force(&it, intent)))
         }
@@ -256,7 +260,7 @@ async fn prepare_rollback<'a>(
         loaded if intent.mode == ReconcileMode::Once || is_signed_repair => {
             let instance = &release.env.instance;
             policy::admit(&release.gate, &target.package.0, history, None).await?;
-            let recorded = || target.identity().and_then(|it| it.requested_permissions).unwrap_or_default();
+            let recorded = || target.identity().and_then(|it| it.authority.requested_permissions).unwrap_or_default();
             let requested = approvals::widest(instance, &target.package.0).await?.unwrap_or_else(recorded);
             let patches = if loaded.is_ok() { release.packages.patches() } else { Record::patches_of(history) };
             (instance.grant_for(&requested), requested, patches)
@@ -264,7 +268,7 @@ async fn prepare_rollback<'a>(
         Ok(package) => {
             let manifest = &package.package.manifest;
             let is_loaded = manifest.version.to_string() == target.package.1;
-            match target.identity().and_then(|it| it.requested_permissions).filter(|_| !is_loaded) {
+            match target.identity().and_then(|it| it.authority.requested_permissions).filter(|_| !is_loaded) {
                 // Anybody who may write Secrets could put a request into an unsigned record.
                 Some(requested) if target.is_signed() => {
                     (release.env.instance.grant_for(&requested), requested, release.packages.patches())
@@ -292,7 +296,7 @@ async fn prepare_rollback<'a>(
         // Nobody is there to approve a deletion, and the failed version must not keep running for that reason.
         previous.iter_mut().for_each(|it| it.keep |= data_loss::holds_data(&it.target.gvk));
         let undone = history.iter().filter(|it| it.revision > revision).filter_map(Record::identity);
-        let imported = Vec::from_iter(undone.flat_map(|it| it.imported));
+        let imported = Vec::from_iter(undone.flat_map(|it| it.ownership.imported));
         previous.iter_mut().for_each(|it| it.keep |= imported.contains(&it.target));
     }
     let mut identity = inherited_identity(history);
@@ -336,7 +340,8 @@ async fn prepare_rollback<'a>(
     proposal.findings.deployed_claims = stored::deployed_claims(release, history);
     let stored = Vec::from_iter(history.iter().map(Record::stored));
     let cause = cause::of_rollback(intent, &stored, maintenance);
-    let hook_policy = HelmHookPolicy::of(intent, identity.as_ref().map(|it| it.helm_hook_defaults).unwrap_or_default());
+    let hook_policy =
+        HelmHookPolicy::of(intent, identity.as_ref().map(|it| it.hooks.helm_hook_defaults).unwrap_or_default());
     helm_hooks::select(release, &mut proposal, history, cause, hook_policy);
     let retries = Retries::of(ReleaseRequest::to_roll_back(intent, revision), hook_policy, &proposal.plan, Some(last));
     let maintenance_rules = maintenance::rules(&stored, &proposal.plan, maintenance, cause);
@@ -416,7 +421,7 @@ async fn apply_rollback(
         requested: proposal.origin.requested.clone(),
     };
     let mut identity = identity.map(|it| restored_identity(it, restored, intent));
-    if let Some(identity) = identity.as_mut().filter(|it| restores_inputs(intent) || it.change.is_some()) {
+    if let Some(identity) = identity.as_mut().filter(|it| restores_inputs(intent) || it.revision.change.is_some()) {
         generated::restore_triggers(identity, target);
         if !generated::rotated_since(history, revision, Some(identity.clone())).is_empty()
             || !generated::added_since(history, target).is_empty()

@@ -64,17 +64,17 @@ pub(super) async fn read(
         ReleaseIdentity::new(intent.input.release().name.unwrap_or_else(default))
     });
     if intent.input.requests.resets_values {
-        identity.helm_values.clear();
+        identity.from_helm.values.clear();
     }
-    follow_helm_values(&release.packages, intent, &identity.helm_values).await?;
-    identity.integer_settings =
+    follow_helm_values(&release.packages, intent, &identity.from_helm.values).await?;
+    identity.settings.integers =
         integers::of_revision(&intent.input.spec.integer_settings, intent.input.settings(), &identity);
     let mut state = generated::load(env, intent, &history, suspended, &mut identity).await?;
     let is_upgrade_requested = revision::is_upgrade_requested(intent, || deployed(&history)?.identity());
     if is_upgrade_requested && lineage == Lineage::Own && !resumes {
         state.frozen = false;
         // Only the first attempt draws them, so that retries do not keep restarting Pods.
-        if identity.upgrade_request != intent.input.requests.upgrade {
+        if identity.revision.upgrade_request != intent.input.requests.upgrade {
             match package.package.source.is_bare_chart() {
                 true => state.values.forget_triggers(),
                 false => state.values.forget_pod_annotations(),
@@ -83,8 +83,8 @@ pub(super) async fn read(
     }
     let has_render_hook =
         after_render::steps(package, intent).iter().any(|it| matches!(it, after_render::Step::Hook(..)));
-    if has_render_hook && identity.after_render_seed.is_none() {
-        identity.after_render_seed = Some(env.instance.seed()?.to_string());
+    if has_render_hook && identity.generated.after_render_seed.is_none() {
+        identity.generated.after_render_seed = Some(env.instance.seed()?.to_string());
     }
     Ok(StoredRelease { history, identity, state, lineage, resumes, is_upgrade_requested })
 }

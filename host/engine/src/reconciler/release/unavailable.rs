@@ -29,7 +29,7 @@ pub(crate) async fn report(env: &Environment, intent: &Intent, version: &str, an
 async fn recorded_work(env: &Environment, intent: &Intent, version: &str) -> Option<UninstallWork> {
     let history = env.cluster.release_history(&env.id).await.ok()?;
     if history.is_empty() {
-        return records::suspended(env, intent, &history).await.ok()??.identity.uninstall_work;
+        return records::suspended(env, intent, &history).await.ok()??.identity.hooks.uninstall_work;
     }
     let deployed = history.iter().rposition(|it| it.status == ReleaseStatus::Deployed).unwrap_or(0);
     UninstallWork::of_all(history.iter().skip(deployed).map(|record| work_of(record, version)))
@@ -44,5 +44,5 @@ fn work_of(record: &Record, version: &str) -> Option<UninstallWork> {
     if events.any(|event| matches!(event, HookEvent::PreDelete | HookEvent::PostDelete)) {
         return Some(UninstallWork::DeleteHooks);
     }
-    record.identity()?.uninstall_work
+    record.identity()?.hooks.uninstall_work
 }

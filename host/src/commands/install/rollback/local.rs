@@ -156,9 +156,11 @@ impl Backend for LocalRollback<'_> {
 
 /// A chart without templates on which the attached `beforeApply` and `onFailure` hooks of a revision run. `None` if it has none.
 fn stand_in(last: &Record) -> Result<Option<Resolved>, Report> {
-    let Some(identity) = last.identity().filter(|it| !it.revision_hooks.is_empty()) else { return Ok(None) };
+    let Some(identity) = last.identity().filter(|it| !it.hooks.revision_hooks.is_empty()) else { return Ok(None) };
     let (name, version) = &last.package;
-    if !identity.has_helm_marks || identity.package_hooks.iter().flatten().any(|it| attachment::owner(it).is_none()) {
+    if !identity.conventions.has_helm_marks
+        || identity.hooks.names.iter().flatten().any(|it| attachment::owner(it).is_none())
+    {
         let message = format!("its beforeApply and onFailure hooks need the package {name} {version}");
         return Err(Report::new(Code::PackageNeeded.as_str(), message)
             .hint("pass it with --package PACKAGE, or skip them with --no-hooks"));
@@ -175,12 +177,13 @@ impl StandaloneRollback<'_> {
         let target = self.target()?;
         let cluster = session.cluster.for_dry_runs();
         let cluster = cluster.for_local_application(&release::parse(&installed::application(self.release))?);
-        let mut permissions = target.identity().and_then(|it| it.requested_permissions).unwrap_or_default();
+        let mut permissions = target.identity().and_then(|it| it.authority.requested_permissions).unwrap_or_default();
         if self.runs_hooks() {
             permissions.extend(installed::permissions(self.release));
         }
         // A chart declares no permissions, and its objects may have got neighbours since.
-        let auto_grant = target.identity().is_none_or(|it| it.has_helm_marks).then(|| AutoGrant::new(Purpose::Preview));
+        let auto_grant =
+            target.identity().is_none_or(|it| it.conventions.has_helm_marks).then(|| AutoGrant::new(Purpose::Preview));
         let instance = self.instance(&cluster, target, &permissions, auto_grant);
         let sandbox = plan::sandbox(&self.grants, LimitOverrides::default())?;
         let (_platform, facts) = watch::channel(standalone::platform(session).await?.platform);
@@ -244,7 +247,7 @@ impl StandaloneRollback<'_> {
 
     fn runs_hooks(&self) -> bool {
         let last = self.release.history.last().and_then(Record::identity);
-        !self.skips_hooks && last.is_some_and(|it| !it.revision_hooks.is_empty())
+        !self.skips_hooks && last.is_some_and(|it| !it.hooks.revision_hooks.is_empty())
     }
 
     fn input(&self, timeout: Duration) -> Result<ApplicationInput, Report> {
@@ -264,7 +267,7 @@ impl StandaloneRollback<'_> {
             Some(last) if self.runs_hooks() => {
                 AttachmentSpec::of_resolved(&last.attachments.all).write(&mut input.spec)
             }
-            Some(last) => input.requests.skip_hooks = last.revision_hooks,
+            Some(last) => input.requests.skip_hooks = last.hooks.revision_hooks,
             None => {}
         }
         Ok(input)

@@ -107,7 +107,7 @@ pub(super) async fn of_application(
     let local =
         LocalUninstall { reconciler: Reconciler::Operator, package: None, grants: Grants::AsAsked, runs_hooks: false };
     let mut plan = Box::pin(local.plan(session, args, release)).await?;
-    let work = release.history.last().and_then(Record::identity).and_then(|it| it.uninstall_work);
+    let work = release.history.last().and_then(Record::identity).and_then(|it| it.hooks.uninstall_work);
     plan.is_complete = work == Some(UninstallWork::Nothing);
     if let Some(review) = plan.review.as_mut().filter(|_| !plan.is_complete) {
         review.document.notes.push(format!(

@@ -148,7 +148,7 @@ impl Release {
     /// An interrupted attempt continues with the values that it began with.
     fn tenant_for(&self, intent: &Intent) -> u8 {
         let is_continued = |it: &&Record| {
-            let change = it.identity.change.as_ref();
+            let change = it.identity.revision.change.as_ref();
             it.status == ReleaseStatus::PendingUpgrade
                 && it.rollback_of.is_none()
                 && change.is_some_and(|it| it.id == intent.change_id() && it.inputs == intent.input.inputs_digest())
@@ -170,15 +170,14 @@ impl Release {
         let digest = objects.to_string();
         let mut render = RenderContext::new(1, false, 0, input.version(), input.settings());
         render.output = Some(digest.clone());
-        let mut identity = ReleaseIdentity {
-            render: Some(render),
-            rotations: input.requests.rotations.clone(),
-            hold: input.restored().map(|it| it.hold.clone()),
-            upgrade_request: input.requests.upgrade.clone().or(earlier.upgrade_request),
-            change: Some(revision::recorded_change(intent, PACKAGE_DIGEST, earlier.change.filter(|_| !is_requested))),
-            ..ReleaseIdentity::new("web".to_owned())
-        };
-        identity.basis = RenderBasis::new(intent, &identity, Some(objects.tenant.to_string()));
+        let mut identity = ReleaseIdentity::new("web".to_owned());
+        identity.render = Some(render);
+        identity.generated.rotations = input.requests.rotations.clone();
+        identity.revision.hold = input.restored().map(|it| it.hold.clone());
+        identity.revision.upgrade_request = input.requests.upgrade.clone().or(earlier.revision.upgrade_request);
+        identity.revision.change =
+            Some(revision::recorded_change(intent, PACKAGE_DIGEST, earlier.revision.change.filter(|_| !is_requested)));
+        identity.revision.basis = RenderBasis::new(intent, &identity, Some(objects.tenant.to_string()));
         let next = NextRevision {
             identity: &identity,
             digest: &digest,
@@ -197,7 +196,7 @@ impl Release {
     /// The revision that a render is compared with. An unfinished attempt to reapply a frozen rollback does not end that.
     fn compared(&self, intent: &Intent, digest: &str, maintenance: bool) -> Option<Released> {
         let holds = |it: &Record| {
-            it.identity.hold.as_ref().is_some_and(|it| it.is_frozen)
+            it.identity.revision.hold.as_ref().is_some_and(|it| it.is_frozen)
                 && hold::is_in_force(&it.identity, intent)
                 && it.digest != digest
         };
@@ -253,19 +252,19 @@ impl Release {
     fn hold_of(&self, intent: &Intent, revision: u32) -> Option<Hold> {
         let target = revision as usize - 1;
         if intent.input.rollback_to().is_none() {
-            return self.records[target].identity.hold.clone();
+            return self.records[target].identity.revision.hold.clone();
         }
         let inputs = |index: usize| RevisionInputs {
             stored: self.stored()[index],
-            inputs: self.records[index].identity.change.as_ref().map(|it| it.inputs.clone()),
-            hold: self.records[index].identity.hold.clone(),
+            inputs: self.records[index].identity.revision.change.as_ref().map(|it| it.inputs.clone()),
+            hold: self.records[index].identity.revision.hold.clone(),
         };
         let from = self.records.iter().rposition(|it| it.rollback_of != Some(revision))?;
         hold::of_rollback(intent, &inputs(from), &inputs(target))
     }
 
     pub(super) fn rollback_answer(&self, intent: &Intent) -> Answer {
-        match self.records.last().and_then(|it| it.identity.hold.as_ref()) {
+        match self.records.last().and_then(|it| it.identity.revision.hold.as_ref()) {
             Some(_) => self.restored(intent).unwrap_or(Answer::RollbackHolds),
             None => Answer::Done,
         }
@@ -292,7 +291,7 @@ impl Release {
         let is_automatic = policy.mode == Some(HelmHookMode::Automatic);
         let is_new = attempt.is_none_or(|it| it.work != work || (is_automatic && it.objects != objects))
             || attempt.is_some_and(|it| matches!(it.migration, Migration::Failed(_)));
-        identity.origin = Some(RevisionOrigin { cause, requested_by: None });
+        identity.revision.origin = Some(RevisionOrigin { cause, requested_by: None });
         let migration = match policy.runs_hooks(cause, RepairKind::Upgrade) {
             true if self.fails_next_job => Migration::Fails,
             true => Migration::Succeeds,

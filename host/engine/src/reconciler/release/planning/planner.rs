@@ -100,7 +100,7 @@ impl Planner<'_> {
         };
         let integer_settings = Box::pin(adoption::find_integers(&renderer, &state)).await?;
         let mut identity = identity.clone();
-        identity.integer_settings = integer_settings;
+        identity.settings.integers = integer_settings;
         let renderer = ReleaseRenderer { identity: &identity, ..renderer };
         let options = renderer.plan_options();
         let computed = release.packages.computed();
@@ -112,7 +112,8 @@ impl Planner<'_> {
             Some(adoption) => {
                 let made = Box::pin(renderer.manifests(&state)).await?;
                 let reseeded = Box::pin(renderer.reseeded()).await?;
-                identity.pinned_annotations = pin_annotations(adoption.objects, &made.objects, &reseeded.objects);
+                identity.from_helm.pinned_annotations =
+                    pin_annotations(adoption.objects, &made.objects, &reseeded.objects);
                 made
             }
             None => Box::pin(generated::render_without_loss(&renderer, state)).await?,
@@ -129,14 +130,15 @@ impl Planner<'_> {
         };
         let mut identity = revision::rendered_identity(identity, lineage, &source_of(release, package), result, intent);
         let continued =
-            stored::deployed(&history).filter(|_| !is_upgrade_requested).and_then(|it| it.identity()?.change);
-        identity.change = Some(revision::recorded_change(intent, &package.package.digest, continued));
+            stored::deployed(&history).filter(|_| !is_upgrade_requested).and_then(|it| it.identity()?.revision.change);
+        identity.revision.change = Some(revision::recorded_change(intent, &package.package.digest, continued));
         let computed = made.earlier_values.clone().or(computed);
         let can_set_values = env.id.is_module() || package.all_hooks().next().is_some();
         let values = computed.as_ref().filter(|_| can_set_values).map(|it| it.digest.clone());
-        identity.basis = RenderBasis::new(intent, &identity, values);
-        identity.helm_hook_defaults = serde_json::from_value(package.package.release_defaults()).unwrap_or_default();
-        identity.permission_warnings =
+        identity.revision.basis = RenderBasis::new(intent, &identity, values);
+        identity.hooks.helm_hook_defaults =
+            serde_json::from_value(package.package.release_defaults()).unwrap_or_default();
+        identity.authority.permission_warnings =
             gate::approvals::wildcard_warnings(env, intent, &package.package, &package.requested, &made.listed_kinds);
         revision::mark_objects(&env.id, &identity, &mut made.objects);
         Ok(RenderedRelease {
@@ -190,7 +192,7 @@ impl Planner<'_> {
         let objects = history.iter().flat_map(|it| &it.objects).chain(plan.objects()).map(|it| &it.object);
         rendered.identity = revision::planned_identity(rendered.identity, release.gate.exemptions(), objects);
         if rendered.action == ReleaseAction::Upgrade && last.is_some_and(|it| it.digest != plan.digest) {
-            rendered.identity.imported = Box::pin(adoption::imported_objects(env, plan)).await?;
+            rendered.identity.ownership.imported = Box::pin(adoption::imported_objects(env, plan)).await?;
         }
         let unlabelled = match unlabelled {
             Some(input) => {
@@ -220,7 +222,7 @@ impl Planner<'_> {
         let due = is_request.then_some(Due::Request).or(rendered.is_renewal_due.then_some(Due::Renewal));
         let next = NextRevision { identity: &identity, digest: &digest, maintenance, due };
         let cause = cause::of_render(intent, &stored, |index| history[index].identity(), &next);
-        let hook_policy = HelmHookPolicy::of(intent, identity.helm_hook_defaults);
+        let hook_policy = HelmHookPolicy::of(intent, identity.hooks.helm_hook_defaults);
         // In maintenance mode, such a revision only adds the label.
         let missing_request =
             helm_hooks::missing_request(release, &proposal.plan, &history, cause, hook_policy).filter(|_| !maintenance);
@@ -265,7 +267,8 @@ impl Planner<'_> {
         let maintenance_rules = maintenance::rules(&stored, &plan, maintenance, cause);
         if maintenance && cause == RevisionCause::Maintenance {
             // The objects get only the label.
-            identity.basis = stored::deployed(&history).and_then(|it| RenderBasis::recorded(intent, &it.identity()?));
+            identity.revision.basis =
+                stored::deployed(&history).and_then(|it| RenderBasis::recorded(intent, &it.identity()?));
         }
         Ok(Planned {
             replaced_passwords,

@@ -77,7 +77,7 @@ pub(super) async fn check(
 }
 
 fn secret_settings(history: &[Record]) -> BTreeSet<String> {
-    history.iter().filter_map(Record::identity).flat_map(|it| it.secret_settings).collect()
+    history.iter().filter_map(Record::identity).flat_map(|it| it.settings.secrets).collect()
 }
 
 async fn live_objects(cluster: &Cluster, rollback: &Rollback<'_>) -> Result<BTreeMap<ObjectRef, Value>, Failure> {
