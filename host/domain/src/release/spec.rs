@@ -100,9 +100,9 @@ pub struct PlanOptions {
     pub skips_waiting: bool,
     /// See [`ReleaseSpec::crds`].
     pub crds: Option<CrdPolicy>,
-    /// The opposite of [`super::ReleaseIdentity::keeps_empty_values`].
+    /// The opposite of [`super::Conventions::keeps_empty_values`].
     pub drops_empty_values: bool,
-    /// See [`super::ReleaseIdentity::keeps_heritage`].
+    /// See [`super::Conventions::keeps_heritage`].
     pub keeps_heritage: bool,
 }
 
