@@ -17,7 +17,7 @@
 use serde::de::DeserializeOwned;
 
 use crate::bindings::external::barbless::hooks::cluster::ReadError;
-use crate::patches::ObjectRef;
+use crate::patch_collector::ObjectRef;
 use crate::{Error, Result, host};
 
 /// The cluster as it is now, without the operations of this run.

@@ -6,7 +6,7 @@ use serde_json::Value;
 use crate::bindings::hooks::exports::barbless::hooks::hooks as wit;
 use crate::clock::Timestamp;
 use crate::metrics::Metrics;
-use crate::patches::Patches;
+use crate::patch_collector::Patches;
 use crate::random::Random;
 use crate::snapshot::Snapshot;
 use crate::values::{Settings, Values};

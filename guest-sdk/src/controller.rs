@@ -47,7 +47,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 pub use crate::bindings::controllers::barbless::hooks::run_state::RunFailure;
-use crate::patches::Subresource;
+use crate::patch_collector::Subresource;
 use crate::snapshot::Item;
 use crate::{Cause, Context, Error, Result, host};
 

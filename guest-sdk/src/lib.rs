@@ -76,7 +76,7 @@ pub mod object;
 pub mod optional;
 #[cfg(feature = "password-hashes")]
 pub mod password_hashes;
-pub mod patches;
+pub mod patch_collector;
 pub mod pointer;
 pub mod random;
 mod release;
@@ -100,6 +100,7 @@ pub use barbless_sdk_macros::{assess_health, check_enabled, check_settings, filt
 pub use context::{ActionCall, Cause, Change, Context, Identity, WatchEventType};
 pub use declaration::Hook;
 pub use error::{Error, Result, ResultExt};
+pub use patch_collector as patches;
 pub use release::{ChangeType, ObjectChange, Plan, Release, ReleaseAction, RevisionFailure};
 pub use task::Task;
 
@@ -110,7 +111,7 @@ pub use serde_json;
 pub mod prelude {
     pub use crate::declaration::Hook;
     pub use crate::optional::{Decision, Health, Selection, Status, Verdict};
-    pub use crate::patches::{ObjectRef, Propagation, Subresource};
+    pub use crate::patch_collector::{ObjectRef, Propagation, Subresource};
     #[cfg(not(target_arch = "wasm32"))]
     pub use crate::testing::TestContext;
     pub use crate::webhook::Admission;

@@ -37,7 +37,7 @@ use crate::bindings::hooks::exports::barbless::hooks::hooks as wit;
 use crate::context::{Change, Identity, WatchEventType};
 use crate::controller::RunFailure;
 use crate::declaration::{BackgroundBinding, Binding, Hook, KubernetesBinding, Projection, QueuedBinding};
-use crate::patches::{ObjectRef, Propagation, Subresource};
+use crate::patch_collector::{ObjectRef, Propagation, Subresource};
 use crate::{Cause, Context, Result, host, log};
 
 mod document;
@@ -464,21 +464,21 @@ pub struct Options {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the fields are what the methods of `Patches` were given")]
 pub enum Operation {
-    /// [`crate::patches::Patches::create`]
+    /// [`crate::patch_collector::Patches::create`]
     Create { object: Value, options: Options },
-    /// [`crate::patches::Patches::create_if_not_exists`]
+    /// [`crate::patch_collector::Patches::create_if_not_exists`]
     CreateIfNotExists { object: Value, options: Options },
-    /// [`crate::patches::Patches::create_or_update`]
+    /// [`crate::patch_collector::Patches::create_or_update`]
     CreateOrUpdate { object: Value, options: Options },
-    /// [`crate::patches::Patches::apply`]
+    /// [`crate::patch_collector::Patches::apply`]
     Apply { object: Value, options: Options },
-    /// [`crate::patches::Patches::merge_patch`]
+    /// [`crate::patch_collector::Patches::merge_patch`]
     MergePatch { target: ObjectRef, patch: Value, options: Options },
-    /// [`crate::patches::Patches::json_patch`]
+    /// [`crate::patch_collector::Patches::json_patch`]
     JsonPatch { target: ObjectRef, patch: Value, options: Options },
-    /// [`crate::patches::Patches::jq_patch`]
+    /// [`crate::patch_collector::Patches::jq_patch`]
     JqPatch { target: ObjectRef, program: String, options: Options },
-    /// [`crate::patches::Patches::delete`]
+    /// [`crate::patch_collector::Patches::delete`]
     Delete { target: ObjectRef, propagation: Propagation, options: Options },
 }
 

@@ -4,7 +4,7 @@ use std::io::{IsTerminal as _, Write as _};
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_domain::operation::OperationResult;
+use barbless_domain::patch_collector::OperationResult;
 use barbless_domain::run::{RunEnd, RunRecord};
 use barbless_engine::progress::Notice;
 use barbless_engine::redaction::secrets::Secrets;

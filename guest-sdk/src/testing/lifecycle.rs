@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::state::State;
 use super::{Outcome, TestContext};
-use crate::patches::ObjectRef;
+use crate::patch_collector::ObjectRef;
 use crate::task::TaskIdentity;
 use crate::{
     ActionCall, Cause, ChangeType, Error, ObjectChange, Plan, Release, ReleaseAction, Result, RevisionFailure,

@@ -13,7 +13,7 @@ use crate::bindings::hooks::barbless::hooks::values::ValuesError;
 use crate::context::{Change, Identity};
 use crate::declaration::{KubernetesBinding, LabelOperator, LabelSelector};
 use crate::log::Level;
-use crate::patches::ObjectRef;
+use crate::patch_collector::ObjectRef;
 
 /// As in the host.
 const VALUES_BYTES_MAX: usize = 1 << 20;

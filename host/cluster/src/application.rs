@@ -305,7 +305,7 @@ impl Cluster {
         let target = reference(id);
         let resource = self.resolve(&target.gvk).await?;
         let at = Target { resource: &resource, object: &target };
-        self.delete_in(&at, barbless_domain::operation::Propagation::Background, None).await
+        self.delete_in(&at, barbless_domain::patch_collector::Propagation::Background, None).await
     }
 
     /// Deletes an Application as `kubectl delete --cascade=orphan` does, which keeps its release.
@@ -316,7 +316,7 @@ impl Cluster {
         let target = reference(id);
         let resource = self.resolve(&target.gvk).await?;
         let at = Target { resource: &resource, object: &target };
-        self.delete_in(&at, barbless_domain::operation::Propagation::Orphan, Some(uid)).await.map(drop)
+        self.delete_in(&at, barbless_domain::patch_collector::Propagation::Orphan, Some(uid)).await.map(drop)
     }
 
     /// Sets or removes an annotation of an Application.

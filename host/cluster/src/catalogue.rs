@@ -8,7 +8,7 @@ use barbless_domain::catalogue::{
 };
 use barbless_domain::event::Failure;
 use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::operation::Propagation;
+use barbless_domain::patch_collector::Propagation;
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use serde_json::{Value, json};

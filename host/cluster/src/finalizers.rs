@@ -5,7 +5,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::policy::hook_manager;
 use barbless_domain::grant::{self, Denial, Scope};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::operation::Operation;
+use barbless_domain::patch_collector::Operation;
 use barbless_domain::reason::Code;
 use barbless_domain::release::access::ReleaseAccess;
 use serde_json::{Value, json};

@@ -6,7 +6,7 @@
 
 use barbless_domain::application::{ApplicationInput, OtherOwner, Retention, UnclaimedRelease};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::operation::Propagation;
+use barbless_domain::patch_collector::Propagation;
 use barbless_domain::pipeline::DeletionStep;
 use barbless_domain::update::{UpdateSpec, UpdateStatus};
 use k8s_openapi::jiff::Timestamp;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use barbless_domain::event::Failure;
 use barbless_domain::grant::{INSTANCE_LABEL, Scope};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::operation::Propagation;
+use barbless_domain::patch_collector::Propagation;
 use barbless_domain::reason::Code;
 use barbless_domain::release::outlives_uninstall;
 use barbless_domain::release::prune_protection::PruneProtection;

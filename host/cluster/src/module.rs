@@ -3,7 +3,7 @@
 use barbless_domain::application::ApplicationInput;
 use barbless_domain::event::{Failure, Recorded};
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::operation::Propagation;
+use barbless_domain::patch_collector::Propagation;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_domain::identity::Gvk;
 use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::operation::OperationResult;
+use barbless_domain::patch_collector::OperationResult;
 use barbless_domain::reason::Code;
 use barbless_domain::release::changes_nothing;
 use barbless_domain::release::conflict::{self, Rule, Settled, Settlement, settle};

@@ -9,7 +9,7 @@ use barbless_domain::external::Selectors;
 use barbless_domain::grant::Scope;
 use barbless_domain::grant::bad_name;
 use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::operation::Propagation;
+use barbless_domain::patch_collector::Propagation;
 use kube::api::{
     DeleteParams, GetParams, ListParams, Patch, PatchParams, PostParams, Preconditions, PropagationPolicy,
 };

@@ -8,8 +8,8 @@ use std::time::Duration;
 use barbless_devcluster::{Config, DevCluster};
 use barbless_domain::grant::Scope;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::operation::managers::HookManagers;
-use barbless_domain::operation::{Action, Operation, OperationResult, Propagation};
+use barbless_domain::patch_collector::managers::HookManagers;
+use barbless_domain::patch_collector::{Action, Operation, OperationResult, Propagation};
 use barbless_domain::release::{
     HelmHook, HookEvent, InventoryItem, Plan, PlanInput, Readiness, ReleaseAction, RemovalInput, Rendered, defined_by,
     plan, plan_removal,

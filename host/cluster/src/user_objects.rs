@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::operation::Propagation;
+use barbless_domain::patch_collector::Propagation;
 use serde_json::{Value, json};
 
 use crate::application::USER_MANAGER;

@@ -2,7 +2,7 @@
 
 use barbless_domain::grant::Scope;
 use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::operation::Propagation;
+use barbless_domain::patch_collector::Propagation;
 use barbless_domain::webhook::WebhookKind;
 use barbless_domain::webhook::registration::{Endpoint, OPERATOR_LABEL, unlabel};
 use serde_json::Value;

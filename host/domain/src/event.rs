@@ -17,7 +17,7 @@ use crate::drift::{Correction, DriftReport};
 use crate::effect::RenderedPlan;
 use crate::health::ApplicationHealth;
 use crate::hook::{Change, HookDeclaration, Stage, Trigger};
-use crate::operation::AfterFailure;
+use crate::patch_collector::AfterFailure;
 use crate::pipeline::{DeletionStep, Turn};
 pub use crate::progress::Recorded;
 use crate::queue::Ticket;

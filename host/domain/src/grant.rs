@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 use crate::hook::KubernetesBinding;
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
 use crate::limits;
-use crate::operation::{Action, Operation, Subresource};
+use crate::patch_collector::{Action, Operation, Subresource};
 use crate::reason::Code;
 
 pub mod approval;

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Included};
 
 use crate::limits::{METRIC_SERIES_PER_APPLICATION, METRIC_SERIES_PER_HOOK};
-use crate::operation::OperationResult;
+use crate::patch_collector::OperationResult;
 use crate::run::{Measurement, MetricKind, RunEnd, RunRecord};
 
 #[cfg(test)]

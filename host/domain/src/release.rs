@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use crate::grant::Scope;
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
-use crate::operation::Propagation;
+use crate::patch_collector::Propagation;
 use crate::reason::Code;
 
 mod accept;

@@ -10,7 +10,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::hook::{Change, Trigger};
 use crate::limits::Limit;
-use crate::operation::{Operation, OperationResult};
+use crate::patch_collector::{Operation, OperationResult};
 use crate::reason::Code;
 
 mod delta;

@@ -11,7 +11,8 @@
 //! | `templates` | renders a chart |
 //! | `bindings` | watches, schedules and snapshots |
 //! | `hook_run` | runs a hook and checks its output |
-//! | `hooks` | the runs of the lifecycle, of a dry run and of a render, and their writers |
+//! | `patch_collector` | applies, predicts or lists the operations of a hook |
+//! | `hooks` | the runs of the lifecycle, of a dry run and of a render |
 //! | `webhooks` | registers and serves a module's webhooks |
 //! | `health` | watches the release's objects |
 //! | `release` | plans, applies, rolls back and removes the release |
@@ -25,6 +26,7 @@ mod health;
 mod hook_run;
 mod hooks;
 mod package;
+mod patch_collector;
 mod records;
 mod release;
 mod templates;
@@ -55,10 +57,10 @@ pub use environment::seed::Seed;
 pub use environment::services::Services;
 pub use environment::{cluster_failure, into_failure};
 pub use hook_run::external::read_cluster;
-pub use hooks::predicting::PredictedResult;
 pub use hooks::preview::DryRunHook;
 pub use package::jq::Filters;
 pub use package::settings::latest_settings;
+pub use patch_collector::predicting::PredictedResult;
 pub use records::signing_name;
 pub use release::planning::Planned;
 pub use release::rollback::passwords::check_automatic_rollback;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use barbless_domain::operation::OperationResult;
+use barbless_domain::patch_collector::OperationResult;
 use barbless_domain::run::{RunEnd, RunRecord};
 use barbless_engine::documents::{LogEntry, Operation, Run, RunHeader, RunSummary, SnapshotSummary, convert};
 use barbless_engine::format::{moment, text_of};

@@ -20,7 +20,7 @@ mod http;
 mod instance;
 pub(crate) mod log;
 pub(crate) mod metrics;
-pub(crate) mod patches;
+pub(crate) mod patch_collector;
 mod random;
 mod release;
 mod review;
@@ -47,7 +47,7 @@ struct Capability {
 /// The match has no default, so an interface without an implementation does not compile.
 fn of(interface: Interface) -> Capability {
     match interface {
-        Interface::PatchCollector => patches::CAPABILITY,
+        Interface::PatchCollector => patch_collector::CAPABILITY,
         Interface::Snapshots => snapshots::CAPABILITY,
         Interface::Values => values::CAPABILITY,
         Interface::Settings => settings::CAPABILITY,

@@ -8,7 +8,7 @@ use rand_chacha::ChaCha20Rng;
 
 use crate::capability::log::Log;
 use crate::capability::metrics::Metrics;
-use crate::capability::patches::Patches;
+use crate::capability::patch_collector::Patches;
 use crate::capability::snapshots::Snapshots;
 use crate::capability::values::Document;
 use crate::capability::wasi::Wasi;

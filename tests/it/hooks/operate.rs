@@ -1,7 +1,7 @@
 //! An application whose hook asks for what a test writes down, and what became of it.
 
-use barbless_domain::operation::OperationResult;
 use barbless_domain::package::PackageSource;
+use barbless_domain::patch_collector::OperationResult;
 use barbless_domain::run::RunRecord;
 use barbless_sandbox::Sandbox;
 use serde_json::{Value, json};

@@ -1,8 +1,8 @@
 //! A run applies nothing if the ownership or the policy denies one of its operations.
 
 use barbless_domain::configuration::Trust;
-use barbless_domain::operation::OperationResult;
 use barbless_domain::package::document::Document;
+use barbless_domain::patch_collector::OperationResult;
 use barbless_engine::reconciler::Grants;
 use serde_json::json;
 

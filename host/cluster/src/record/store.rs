@@ -6,7 +6,7 @@
 use barbless_domain::grant::INSTANCE_LABEL;
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_domain::json::DocumentBudget;
-use barbless_domain::operation::Propagation;
+use barbless_domain::patch_collector::Propagation;
 use barbless_domain::reason::Code;
 use barbless_domain::release::ReleaseStatus;
 use barbless_domain::release::history::{Owner, Refusal, Revision, RevisionObjects, is_needed};

@@ -233,7 +233,7 @@ impl Cluster {
         let resource = self.resolve(&original.gvk).await?;
         let at = Target { resource: &resource, object: &original };
         let uid = metadata(holder, "uid");
-        self.delete_in(&at, barbless_domain::operation::Propagation::Background, uid).await?;
+        self.delete_in(&at, barbless_domain::patch_collector::Propagation::Background, uid).await?;
         Ok(())
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::operation::Propagation;
+use barbless_domain::patch_collector::Propagation;
 use barbless_domain::queue::Time;
 use barbless_domain::release::earlier_run::{Decision, Obstacle, Relation, RetryBudget, RunState, Sighting};
 use barbless_domain::release::hook_journal::{HookStart, JournalEntry};

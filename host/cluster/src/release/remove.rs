@@ -1,7 +1,7 @@
 //! Deletes single objects.
 
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::operation::Propagation;
+use barbless_domain::patch_collector::Propagation;
 use barbless_domain::release::volumes::is_stateful_set;
 use barbless_domain::release::{Directives, Outcome, StepId, is_kept, is_permanent, why_kept};
 use serde_json::Value;

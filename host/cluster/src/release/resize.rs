@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::operation::Propagation;
+use barbless_domain::patch_collector::Propagation;
 use barbless_domain::release::conflict::{self, Rule, Settled};
 use barbless_domain::release::forecast::{Foreseen, PlannedChange, Role};
 use barbless_domain::release::volumes::{self, ReplacedSet};

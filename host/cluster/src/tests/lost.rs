@@ -1,7 +1,7 @@
 //! Answers that were lost, and servers that are busy: what was asked for is done, and done once.
 
 use barbless_devcluster::{Effect, Fault, Scope};
-use barbless_domain::operation::OperationResult;
+use barbless_domain::patch_collector::OperationResult;
 
 use super::*;
 

@@ -1,4 +1,4 @@
-use barbless_domain::operation::{Action, Operation, OperationResult, Propagation, Subresource};
+use barbless_domain::patch_collector::{Action, Operation, OperationResult, Propagation, Subresource};
 use serde_json::{Value, json};
 
 use super::{SetsK, app, config_map, reference, start};

@@ -1,5 +1,5 @@
 use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::operation::{Action, Operation, OperationResult, Propagation};
+use barbless_domain::patch_collector::{Action, Operation, OperationResult, Propagation};
 use barbless_domain::release::InventoryItem;
 use barbless_domain::release::conflict::{self, Settlement};
 use serde_json::{Value, json};

@@ -93,7 +93,7 @@ impl Cluster {
     async fn delete_secret_for_test(&self, target: &barbless_domain::identity::ObjectRef) {
         let resource = self.resolve(&target.gvk).await.expect("a served kind");
         let at = Target { resource: &resource, object: target };
-        self.delete_in(&at, barbless_domain::operation::Propagation::Background, None).await.expect("deleted");
+        self.delete_in(&at, barbless_domain::patch_collector::Propagation::Background, None).await.expect("deleted");
     }
 }
 

@@ -15,7 +15,7 @@ use crate::json::{KeyOrder, TreeDiff, memory_of};
 use crate::limits::OBJECT_MEMORY_BYTES;
 use crate::manifest::Rendered;
 use crate::manifest::lifecycle::HOOK_ANNOTATION;
-use crate::operation::{Action, Operation, OperationResult};
+use crate::patch_collector::{Action, Operation, OperationResult};
 use crate::reason::Code;
 
 /// Bytes of one object: the limit of the API server for a request.

@@ -8,7 +8,7 @@ use super::{AttachmentSpec, Resolved};
 use crate::configuration::Configuration;
 use crate::event::Failure;
 use crate::identity::{ApplicationId, ObjectRef};
-use crate::operation::{Action, Operation};
+use crate::patch_collector::{Action, Operation};
 use crate::release::Rendered;
 
 fn deployment() -> Value {

@@ -9,7 +9,7 @@ use super::{Decision, Denial, INSTANCE_LABEL, PACKAGE_LABEL};
 use crate::identity::{ApplicationId, ObjectRef, can_hold_record, is_release_record};
 use crate::limits;
 use crate::manifest::marks::other_release;
-use crate::operation::{Operation, Subresource};
+use crate::patch_collector::{Operation, Subresource};
 use crate::reason::Code;
 
 /// Name and value of the label that the objects of the host itself carry.

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::{Decision, deny};
 use crate::limits;
-use crate::operation::{Action, Operation};
+use crate::patch_collector::{Action, Operation};
 use crate::reason::Code;
 
 /// What stands in an object and is never a hook's to write.

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::identity::ObjectRef;
-use crate::operation::{Propagation, Subresource};
+use crate::patch_collector::{Propagation, Subresource};
 
 mod modules;
 

@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::lifecycle::{DeletePolicy, ReleaseAction};
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
-use crate::operation::Propagation;
+use crate::patch_collector::Propagation;
 
 /// Annotation of an author who leaves fields to whoever changed them: paths, separated by commas.
 pub const YIELD_ANNOTATION: &str = "packages.deckhouse.io/yield-fields";

@@ -11,8 +11,8 @@ use super::{
 };
 use crate::grant::INSTANCE_LABEL;
 use crate::identity::{ApplicationId, Gvk, ObjectRef};
-use crate::operation::Propagation;
 use crate::package::Package;
+use crate::patch_collector::Propagation;
 
 /// Whether objects of this kind are deleted only with approval.
 #[must_use]

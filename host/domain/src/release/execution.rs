@@ -10,7 +10,7 @@ use super::graph::{DeleteCause, Step, StepId, Work};
 use crate::identity::ObjectRef;
 use crate::manifest::directives::Directives;
 use crate::manifest::lifecycle::DeletePolicy;
-use crate::operation::Propagation;
+use crate::patch_collector::Propagation;
 
 /// How a step ended well.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -16,7 +16,7 @@ use super::{InventoryItem, ReleaseObject};
 use crate::identity::ObjectRef;
 use crate::manifest::directives::{Dependency, DependencyState, Directives, External};
 use crate::manifest::lifecycle::{DeletePolicy, HookEvent};
-use crate::operation::Propagation;
+use crate::patch_collector::Propagation;
 
 /// A step of a plan: its place in [`super::Plan::steps`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

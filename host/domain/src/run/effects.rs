@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::{Clock, Measurement, RunEnd, RunOutcome, Usage, ValuesChange};
 use crate::failure::Failure;
 use crate::limits::Limit;
-use crate::operation::Operation;
+use crate::patch_collector::Operation;
 use crate::reason::{Code, ExitClass};
 
 /// The part of a run's output that takes effect, provided that all of it passes the grant and the values schema.
@@ -142,7 +142,7 @@ mod tests {
 
     use super::*;
     use crate::identity::ObjectRef;
-    use crate::operation::Action;
+    use crate::patch_collector::Action;
     use crate::run::{HookError, MetricKind};
 
     fn outcome(end: RunEnd) -> RunOutcome {

@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::failure::Failure;
 use crate::json::memory_of;
 use crate::limits::Limit;
-use crate::operation::{Action, Operation};
+use crate::patch_collector::{Action, Operation};
 use crate::reason::Code;
 
 /// How many times the output of one run a plan can keep.

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::{Patch, Patches, Values, digest};
 use crate::attachment::{self, Content, Resolved};
 use crate::hook::{Stage, Trigger};
-use crate::operation::{Action, Operation};
+use crate::patch_collector::{Action, Operation};
 use crate::run::ValuesChange;
 use crate::sensitive::is_secret_variable_name;
 

@@ -5,7 +5,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::Patches;
-use crate::operation::{Action, Operation, OperationResult};
+use crate::patch_collector::{Action, Operation, OperationResult};
 use crate::run::{RunEnd, RunOutcome, Usage, ValuesChange};
 
 /// A successful run whose values are not committed yet, and whose operations may be partly applied.

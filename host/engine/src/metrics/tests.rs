@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::operation::{Action, Operation, OperationResult, Propagation};
+use barbless_domain::patch_collector::{Action, Operation, OperationResult, Propagation};
 use barbless_domain::pipeline::App;
 use barbless_domain::run::{Clock, InputOutline, Instance, Measurement, RunEnd, Usage};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

@@ -11,7 +11,7 @@ use barbless_domain::event::{Answer, Failure};
 use barbless_domain::external::Exchange;
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::limits::GuestLimits;
-use barbless_domain::operation::AfterFailure;
+use barbless_domain::patch_collector::AfterFailure;
 use barbless_domain::reason::Code;
 use barbless_domain::release::Rendered;
 use barbless_domain::run::facts::{RunState, RunTask};

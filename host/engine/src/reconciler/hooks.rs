@@ -12,28 +12,20 @@ use barbless_domain::reason::Code;
 use barbless_domain::run::RunEnd;
 use barbless_domain::run::facts::{RunState, RunTask};
 
-use self::data_loss::OperationRules;
-use self::live::{LiveWriter, ValueStorage};
 use super::environment::stop::Stop;
 use super::environment::{Environment, locked};
 use super::hook_run::{self, Call, Callee, HookRunner};
 use super::package::unrecorded;
+use super::patch_collector::data_loss::OperationRules;
+use super::patch_collector::live::{LiveWriter, ValueStorage};
 use crate::progress::Notice;
 use crate::run_store::shown;
 
 mod actions;
 pub(crate) mod after_render;
 pub(crate) mod controller;
-pub(crate) mod data_loss;
-mod execution;
-mod foreground;
 mod interrupted;
-pub(crate) mod live;
-pub(crate) mod predicting;
 pub(crate) mod preview;
-pub(crate) mod render;
-pub(crate) mod reply;
-pub(crate) mod test_case;
 
 /// What a run is checked against, and what is stored of it.
 pub(crate) struct RunOptions {

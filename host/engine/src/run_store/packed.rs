@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use barbless_domain::operation::Action;
+use barbless_domain::patch_collector::Action;
 use barbless_domain::run::RunRecord;
 use serde_json::Value;
 

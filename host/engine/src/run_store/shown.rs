@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::operation::{Action, Operation};
+use barbless_domain::patch_collector::{Action, Operation};
 use barbless_domain::run::{Measurement, RunEnd, RunRecord, ValuesChange};
 use serde_json::{Map, Value, json};
 

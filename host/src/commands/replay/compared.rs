@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::operation::Operation;
+use barbless_domain::patch_collector::Operation;
 use barbless_domain::run::{LogLine, Measurement, RunEnd, RunInput, RunOutcome, RunRecord, ValuesChange};
 use barbless_engine::difference::{self, Budget, Difference};
 use barbless_engine::redaction::secrets::Secrets;

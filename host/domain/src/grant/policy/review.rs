@@ -13,7 +13,7 @@ use crate::identity::{ApplicationId, ObjectRef};
 use crate::manifest::directives::{Directives, Ownership, ResourcePolicy};
 use crate::manifest::lifecycle::{HOOK_ANNOTATION, HookEvent, ReleaseAction};
 use crate::manifest::marks::is_create_only;
-use crate::operation::precheck::EarlierOperations;
+use crate::patch_collector::precheck::EarlierOperations;
 
 /// What a write needs, before the cluster is asked.
 #[derive(Debug)]

@@ -16,8 +16,8 @@ use serde_json::Value;
 use super::search::{self, PART_BYTES_MIN, leaves};
 use super::unused::covers;
 use crate::attachment;
-use crate::operation::Action;
 use crate::package::document::join;
+use crate::patch_collector::Action;
 use crate::run::{RunEnd, RunOutcome, ValuesChange};
 use crate::values::{Patch, Values, changed, check};
 

@@ -17,10 +17,10 @@ use super::profile::Profile;
 use super::status::{persist_deletion, persist_suspension};
 use crate::reconciler::environment::stop::Stop;
 use crate::reconciler::gate::clear_approval;
-use crate::reconciler::hooks::live::ValueStorage;
 use crate::reconciler::package::requirements::{check_enabled, check_requirements};
 use crate::reconciler::package::values::{configure, configure_accepted};
 use crate::reconciler::package::{hold, load, settings_bindings, unrecorded};
+use crate::reconciler::patch_collector::live::ValueStorage;
 use crate::reconciler::release::repair::Occasion;
 use crate::reconciler::release::{
     apply, comparison, crds, drift, remaining, removal, repair, revision_hooks, rollback, terminating, unavailable,

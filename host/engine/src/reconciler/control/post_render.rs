@@ -14,7 +14,7 @@ use super::dry_run::{DryRunLoop, Goal};
 use crate::reconciler::environment::instance::Instance;
 use crate::reconciler::environment::services::Services;
 use crate::reconciler::hooks::after_render::RenderInput;
-use crate::reconciler::hooks::render::Editable;
+use crate::reconciler::patch_collector::render::Editable;
 use crate::reconciler::release::after_render;
 
 /// The objects after the patches and `afterRender` hooks.

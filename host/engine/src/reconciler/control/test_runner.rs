@@ -12,8 +12,8 @@ use barbless_domain::grant::Scope;
 use barbless_domain::hook::{HookDeclaration, KubernetesBinding, Stage, Trigger};
 use barbless_domain::identity::Gvk;
 use barbless_domain::json;
-use barbless_domain::operation::Operation;
 use barbless_domain::package::Problem;
+use barbless_domain::patch_collector::Operation;
 use barbless_domain::pipeline::Order;
 use barbless_domain::release::Rendered;
 use barbless_domain::run::{self, RunInput, RunOutcome, Snapshot};
@@ -31,11 +31,11 @@ use crate::reconciler::environment::services::Services;
 use crate::reconciler::environment::stop::Stop;
 use crate::reconciler::hook_run::view::{self, View};
 use crate::reconciler::hook_run::{self, Call, Callee, Ran, Refusal, Writer};
-use crate::reconciler::hooks::render::{Editable, RenderWriter};
-use crate::reconciler::hooks::reply::ReplyWriter;
-use crate::reconciler::hooks::test_case::CaseWriter;
 use crate::reconciler::package::values::with_global;
 use crate::reconciler::package::{LoadedPackage, settings_bindings, subcharts};
+use crate::reconciler::patch_collector::render::{Editable, RenderWriter};
+use crate::reconciler::patch_collector::reply::ReplyWriter;
+use crate::reconciler::patch_collector::test_case::CaseWriter;
 use crate::reconciler::templates::read_crds;
 
 /// A package that is loaded for one application.

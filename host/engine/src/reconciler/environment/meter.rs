@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use barbless_domain::budget::{Bucket, HookUsage, Resource};
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::limits::LimitOverrides;
-use barbless_domain::operation::OperationResult;
+use barbless_domain::patch_collector::OperationResult;
 use barbless_domain::run::{LogLine, RunRecord};
 
 use super::clock::LoopClock;

@@ -9,7 +9,7 @@ use barbless_domain::gate;
 use barbless_domain::grant::needs::{self, MissingPermission};
 use barbless_domain::grant::{self, Grant, Permission, Request, Scope};
 use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::operation::Operation;
+use barbless_domain::patch_collector::Operation;
 use barbless_domain::reason::Code;
 use barbless_domain::release::spec::PlanOptions;
 use barbless_domain::release::{self, Plan, PlanInput};

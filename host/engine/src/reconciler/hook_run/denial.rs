@@ -4,7 +4,7 @@
 use barbless_domain::event::Failure;
 use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::grant::{self, Request, Scope};
-use barbless_domain::operation::Operation;
+use barbless_domain::patch_collector::Operation;
 use barbless_domain::reason::Code;
 use barbless_domain::run::RunOutcome;
 

@@ -4,7 +4,7 @@ use std::borrow::Borrow;
 
 use barbless_domain::event::Failure;
 use barbless_domain::grant::Scope;
-use barbless_domain::operation::{Operation, OperationResult};
+use barbless_domain::patch_collector::{Operation, OperationResult};
 use barbless_domain::reason::Code;
 use barbless_domain::run::{RunEffects, RunOutcome};
 use barbless_domain::values::derived::Derived;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::operation::OperationResult;
+use barbless_domain::patch_collector::OperationResult;
 use barbless_domain::run::{InputOutline, RunEnd, RunRecord, Usage};
 use barbless_sandbox::EndedRun;
 use serde_json::json;

@@ -3,8 +3,8 @@
 use barbless_domain::approval::PendingDecision;
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::limits::SETTLING;
-use barbless_domain::operation::{Operation, OperationResult, PartialResult};
 use barbless_domain::outage;
+use barbless_domain::patch_collector::{Operation, OperationResult, PartialResult};
 use barbless_domain::reason::{Code, ExitClass};
 use barbless_domain::run::RunEnd;
 

@@ -8,11 +8,11 @@ use barbless_domain::run::{LogLevel, RunEnd, SnapshotState};
 use barbless_domain::values::Computed;
 use sha2::{Digest as _, Sha256};
 
-use super::render::{Editable, RenderWriter};
 use crate::progress::Notice;
 use crate::reconciler::environment::stop::Stop;
 use crate::reconciler::hook_run::{self, Call, Callee, HookRunner, Refusal, view};
 use crate::reconciler::package::LoadedPackage;
+use crate::reconciler::patch_collector::render::{Editable, RenderWriter};
 use crate::run_store::shown;
 
 /// What the hooks see of one render. It is the same each time that a revision is rendered.

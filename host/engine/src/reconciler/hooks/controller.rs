@@ -3,7 +3,7 @@
 use barbless_domain::controller::{ObjectRun, ObjectState};
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::hook::Trigger;
-use barbless_domain::operation::OperationResult;
+use barbless_domain::patch_collector::OperationResult;
 use barbless_domain::pipeline::NOT_SYNCHRONISED;
 use barbless_domain::run::{RunInput, RunRecord, SnapshotState};
 

@@ -4,12 +4,12 @@
 use barbless_domain::action::{ActionProgress, outcome_unknown};
 use barbless_domain::values::unfinished::UnfinishedRun;
 
-use super::data_loss::OperationRules;
-use super::live::{LiveWriter, ValueStorage, input_digest};
 use crate::reconciler::environment::stop::Stop;
 use crate::reconciler::hook_run::{Callee, HookRunner, Output, Refusal};
 use crate::reconciler::package::unrecorded;
 use crate::reconciler::package::values::note_written;
+use crate::reconciler::patch_collector::data_loss::OperationRules;
+use crate::reconciler::patch_collector::live::{LiveWriter, ValueStorage, input_digest};
 use crate::run_store::shown;
 
 pub(super) const HINT: &str = "an interrupted run of the hook has to be finished first; to discard it and its values, change the hook or \

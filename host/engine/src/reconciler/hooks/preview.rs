@@ -5,20 +5,20 @@ use std::sync::Arc;
 use barbless_domain::event::Failure;
 use barbless_domain::external::{Request, Response};
 use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::operation::{AfterFailure, Operation};
+use barbless_domain::patch_collector::{AfterFailure, Operation};
 use barbless_domain::run::facts::RunTask;
 use barbless_domain::run::{LogLine, PreviewMemory, RunEnd};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use super::data_loss::PreviewCheck;
 use super::interrupted;
-use super::predicting::{PredictedResult, PredictingWriter};
 use crate::reconciler::bindings::listing;
 use crate::reconciler::environment::stop::Stop;
 use crate::reconciler::hook_run::{self, Call, Callee, HookRunner, Output, Ran, Refusal};
 use crate::reconciler::package::values::note_written;
 use crate::reconciler::package::{Packages, provisional, unrecorded};
+use crate::reconciler::patch_collector::data_loss::PreviewCheck;
+use crate::reconciler::patch_collector::predicting::{PredictedResult, PredictingWriter};
 use crate::redaction::hook_values::mentioned;
 
 /// The ID of the change or request in a dry run.

@@ -9,7 +9,7 @@ use barbless_cluster::{Record, UnrecordedValues};
 use barbless_domain::action::StoredAction;
 use barbless_domain::application::Intent;
 use barbless_domain::event::Failure;
-use barbless_domain::operation::{Operation, OperationResult};
+use barbless_domain::patch_collector::{Operation, OperationResult};
 use barbless_domain::values::Patches;
 use barbless_domain::values::Values;
 use barbless_domain::values::unfinished::UnfinishedRun;

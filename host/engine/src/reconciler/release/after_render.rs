@@ -11,8 +11,8 @@ use barbless_domain::reason::Code;
 
 use super::Release;
 use crate::reconciler::hooks::after_render::{self, EditError, RenderInput};
-use crate::reconciler::hooks::render::Editable;
 use crate::reconciler::package::LoadedPackage;
+use crate::reconciler::patch_collector::render::Editable;
 
 /// One editor of the rendered objects.
 pub(crate) enum Step<'a> {

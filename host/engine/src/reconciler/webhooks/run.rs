@@ -19,8 +19,8 @@ use crate::reconciler::bindings::listing::listed;
 use crate::reconciler::environment::locked;
 use crate::reconciler::environment::stop::Stop;
 use crate::reconciler::hook_run::{self, Callee};
-use crate::reconciler::hooks::reply::ReplyWriter;
 use crate::reconciler::package::LoadedPackage;
+use crate::reconciler::patch_collector::reply::ReplyWriter;
 use crate::run_store::shown;
 
 /// How long after the deadline the sandbox may take to end a run, which then has a record.

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use barbless_domain::external::{Exchange, Request, Response};
 use barbless_domain::hook::{HookDeclaration, Trigger};
-use barbless_domain::operation::Action;
+use barbless_domain::patch_collector::Action;
 use barbless_domain::run::{LogLine, RunEnd, RunInput, RunOutcome, SnapshotItem, SnapshotState};
 use serde_json::Value;
 

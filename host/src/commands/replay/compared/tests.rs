@@ -2,7 +2,7 @@ use std::sync::Arc;
 
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::operation::{Action, Propagation};
+use barbless_domain::patch_collector::{Action, Propagation};
 use barbless_domain::run::Instance;
 
 use super::*;

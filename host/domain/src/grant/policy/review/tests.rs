@@ -484,7 +484,7 @@ fn pod_security_follows_the_version_of_kubernetes() {
 
 /// The verdict on creating an object, before the deletions of these objects are applied.
 fn precheck(live: &[Value], deleted_first: &[Value], object: &Value) -> String {
-    use crate::operation::{Action, Operation, Propagation};
+    use crate::patch_collector::{Action, Operation, Propagation};
     let earlier = Vec::from_iter(deleted_first.iter().map(|it| Operation {
         target: ObjectRef::of(it).unwrap(),
         action: Action::Delete { propagation: Propagation::Background },

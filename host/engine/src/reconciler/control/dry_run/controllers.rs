@@ -6,12 +6,12 @@ use barbless_domain::effect::Work;
 use barbless_domain::event::{Answer, Event, Failure};
 use barbless_domain::hook::Trigger;
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::operation::OperationResult;
+use barbless_domain::patch_collector::OperationResult;
 
 use super::{DryRunPerformer, Goal};
-use crate::reconciler::hooks::data_loss::{self, PreviewCheck};
-use crate::reconciler::hooks::predicting::PredictedResult;
 use crate::reconciler::hooks::preview::{self, DryRunHook};
+use crate::reconciler::patch_collector::data_loss::{self, PreviewCheck};
+use crate::reconciler::patch_collector::predicting::PredictedResult;
 
 /// How many objects of one controller a plan shows.
 const OBJECTS_MAX: usize = 20;

@@ -14,8 +14,8 @@ use barbless_domain::run::facts::RevisionFailure;
 use super::{DryRun, hooks_at};
 use crate::reconciler::control::Parts;
 use crate::reconciler::environment::{Environment, cluster_failure};
-use crate::reconciler::hooks::data_loss::PreviewCheck;
 use crate::reconciler::hooks::preview::{self, DryRunHook};
+use crate::reconciler::patch_collector::data_loss::PreviewCheck;
 use crate::reconciler::records;
 use crate::state::Changes;
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use barbless_cluster::{Foreseen, PlannedChange, Record, Role};
 use barbless_domain::event::Failure;
-use barbless_domain::operation::{Operation, OperationResult, Subresource};
+use barbless_domain::patch_collector::{Operation, OperationResult, Subresource};
 use barbless_domain::release::conflict::Settlement;
 use barbless_domain::release::forecast;
 use barbless_domain::release::prune_protection::{PruneProtection, claim_labels};
@@ -16,8 +16,8 @@ use serde_json::{Value, json};
 use super::PlanSubject;
 use crate::difference::{self, Budget, Difference};
 use crate::reconciler::control::dry_run::DryRun;
-use crate::reconciler::hooks::predicting::PredictedResult;
 use crate::reconciler::hooks::preview::DryRunHook;
+use crate::reconciler::patch_collector::predicting::PredictedResult;
 use crate::reconciler::release::planning::Planned;
 use crate::redaction::secrets::Secrets;
 use crate::redaction::sources::SecretSources;

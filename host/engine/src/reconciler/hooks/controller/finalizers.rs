@@ -5,7 +5,7 @@ use barbless_domain::application::Intent;
 use barbless_domain::controller::{FinalizerChange, FinalizerWork, ObjectKey, Sweep};
 use barbless_domain::event::{Answer, Failure};
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::operation::{Action, Operation};
+use barbless_domain::patch_collector::{Action, Operation};
 use barbless_domain::pipeline::NOT_SYNCHRONISED;
 use barbless_domain::reason::Code;
 use barbless_domain::request::SKIP_DELETE_HOOKS;

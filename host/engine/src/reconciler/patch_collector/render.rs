@@ -7,7 +7,7 @@ use barbless_domain::event::Failure;
 use barbless_domain::grant::Scope;
 use barbless_domain::grant::needs::MissingPermission;
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::operation::{Action, Operation, OperationResult};
+use barbless_domain::patch_collector::{Action, Operation, OperationResult};
 use barbless_domain::reason::Code;
 use barbless_domain::release::{Rendered, assumed_scope, defined_kinds, without_lists};
 use barbless_domain::run::Snapshot;

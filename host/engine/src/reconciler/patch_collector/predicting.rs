@@ -2,7 +2,7 @@
 
 use barbless_cluster::ForeseenOperation;
 use barbless_domain::event::Failure;
-use barbless_domain::operation::{Operation, OperationResult};
+use barbless_domain::patch_collector::{Operation, OperationResult};
 use barbless_domain::reason::Code;
 use barbless_domain::run::PreviewMemory;
 use futures::future::BoxFuture;

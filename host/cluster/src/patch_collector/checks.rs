@@ -4,7 +4,7 @@ use barbless_domain::grant::{self, INSTANCE_LABEL, Scope, policy};
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::json::budget::has_unreadable_part;
 use barbless_domain::limits::OWNERS_PER_OBJECT;
-use barbless_domain::operation::{Action, Propagation, Subresource};
+use barbless_domain::patch_collector::{Action, Propagation, Subresource};
 use barbless_domain::reason::Code;
 use serde_json::{Map, Value};
 

@@ -3,7 +3,7 @@
 
 use barbless_domain::action::ActionProgress;
 use barbless_domain::event::{Answer, Failure};
-use barbless_domain::operation::{AfterFailure, Operation, OperationResult};
+use barbless_domain::patch_collector::{AfterFailure, Operation, OperationResult};
 use barbless_domain::reason::Code;
 use barbless_domain::values::digest;
 use barbless_domain::values::unfinished::UnfinishedRun;

@@ -4,7 +4,7 @@ use barbless_cluster::{Cluster, HookWrite, HookWriter};
 use barbless_domain::event::Failure;
 use barbless_domain::gate::AdmittedOperations;
 use barbless_domain::limits::SETTLING_GRACE;
-use barbless_domain::operation::{AfterFailure, OUTCOME_UNKNOWN, Operation, OperationResult};
+use barbless_domain::patch_collector::{AfterFailure, OUTCOME_UNKNOWN, Operation, OperationResult};
 use futures::future::BoxFuture;
 
 use super::foreground;

@@ -3,8 +3,8 @@
 use barbless_domain::identity::{BadName, Gvk, ObjectRef};
 use barbless_domain::json::{DocumentBudget, text_length};
 use barbless_domain::limits::Limit;
-use barbless_domain::operation::{Action, Operation, Propagation, Subresource};
 use barbless_domain::package::document::Document;
+use barbless_domain::patch_collector::{Action, Operation, Propagation, Subresource};
 use barbless_domain::run::{LogLevel, RunEnd, RunOutcome};
 use serde_json::Value;
 use wasmtime::Result;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use barbless_domain::effect::Cause;
 use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_domain::limits::SETTLING;
-use barbless_domain::operation::{Action, Propagation};
+use barbless_domain::patch_collector::{Action, Propagation};
 use tokio::time::Instant;
 
 use super::*;

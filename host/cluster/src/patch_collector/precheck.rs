@@ -1,10 +1,10 @@
-//! Checks the operations on one object before any of their run is applied. See [`barbless_domain::operation::precheck`].
+//! Checks the operations on one object before any of their run is applied. See [`barbless_domain::patch_collector::precheck`].
 
 use barbless_domain::grant::policy::{hook_manager, is_checked_as_whole};
 use barbless_domain::identity::ApplicationId;
-use barbless_domain::operation::precheck::EarlierOperations;
-use barbless_domain::operation::{Action, Operation, OperationResult};
 use barbless_domain::outage::is_outage;
+use barbless_domain::patch_collector::precheck::EarlierOperations;
+use barbless_domain::patch_collector::{Action, Operation, OperationResult};
 use barbless_domain::reason::Code;
 use barbless_domain::release::volumes::is_stateful_set;
 use serde_json::Value;

@@ -61,7 +61,7 @@ impl ObjectRef {
 #[macro_export]
 macro_rules! object_ref {
     ($resource:ty, $name:expr) => {
-        $crate::patches::ObjectRef::new($crate::__kind_of!($resource).0, $crate::__kind_of!($resource).1, $name)
+        $crate::patch_collector::ObjectRef::new($crate::__kind_of!($resource).0, $crate::__kind_of!($resource).1, $name)
     };
 }
 

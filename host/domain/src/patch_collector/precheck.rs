@@ -53,7 +53,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::operation::Action;
+    use crate::patch_collector::Action;
 
     fn patch(api_version: &str, kind: &str, name: &str) -> Operation {
         let gvk = Gvk::parse(api_version, kind).unwrap();

@@ -10,7 +10,7 @@ use barbless_domain::event::{Answer, Failure};
 use barbless_domain::gate::{AdmittedOperations, DataAtRisk, DeletionRule, admit_operations};
 use barbless_domain::hook::{Stage, Trigger};
 use barbless_domain::identity::ObjectRef;
-use barbless_domain::operation::{Action, Operation};
+use barbless_domain::patch_collector::{Action, Operation};
 use barbless_domain::release::ReleaseAction;
 use barbless_domain::release::scope::{GuardedWrite, PlanScope};
 
