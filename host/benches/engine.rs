@@ -10,14 +10,14 @@ use std::time::{Duration, Instant};
 
 use barbless_cluster::Cluster;
 use barbless_devcluster::DevCluster;
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::event::Event;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::limits::LimitOverrides;
-use barbless_domain::requirement::Platform;
 use barbless_engine::bundle::Folder;
 use barbless_engine::progress::Notice;
 use barbless_engine::reconciler::{self, Grants, Instance, Services};
+use barbless_lifecycle::event::Event;
+use barbless_package::identity::ApplicationId;
+use barbless_package::limits::LimitOverrides;
+use barbless_package::package::requirement::Platform;
+use barbless_release::application::ApplicationInput;
 use barbless_sandbox::{Compiler, Config, Sandbox};
 use serde_json::json;
 

@@ -21,13 +21,13 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use barbless_cluster::{Observation, WatchSpec};
-use barbless_domain::event::Event;
-use barbless_domain::hook::{Change, HookDeclaration, KubernetesBinding, Projection, Trigger, WatchEventType};
-use barbless_domain::identity::Gvk;
-use barbless_domain::limits::LimitOverrides;
-use barbless_domain::run::SnapshotState;
-use barbless_domain::snapshot::{self, Projected, SnapshotStore};
 use barbless_engine::progress::Notice;
+use barbless_lifecycle::event::Event;
+use barbless_package::hook::snapshot::{self, Projected, SnapshotStore};
+use barbless_package::hook::{Change, HookDeclaration, KubernetesBinding, Projection, Trigger, WatchEventType};
+use barbless_package::identity::Gvk;
+use barbless_package::limits::LimitOverrides;
+use barbless_package::run::SnapshotState;
 use futures::StreamExt as _;
 use it::support::{TestEngine, component, nothing, package};
 use kube::api::{Api, DynamicObject, Patch, PatchParams, PostParams};
@@ -329,7 +329,7 @@ async fn process_row(load: &Arc<Load>, command: &'static [&'static str; 3], rate
         }
     };
     let SnapshotState::Ready(snapshot) = store.view() else { panic!("not synchronised") };
-    let number = |item: &Arc<barbless_domain::run::SnapshotItem>| {
+    let number = |item: &Arc<barbless_package::run::SnapshotItem>| {
         item.projection["/data/n"].as_str().and_then(|text| text.parse::<u64>().ok()).unwrap_or_default()
     };
     row(Measured {

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use barbless_cluster::{Cluster, WatchEvent, WatchSpec};
 use barbless_devcluster::{Config, DevCluster};
-use barbless_domain::identity::{ApplicationId, Gvk};
+use barbless_package::identity::{ApplicationId, Gvk};
 use clap::Parser;
 use futures::StreamExt as _;
 use process::{cpu_seconds, guest, megabytes, start_operator, typical_hooks, write};

@@ -12,8 +12,8 @@ use std::io::{Seek as _, Write as _};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use barbless_domain::hook::Projection;
-use barbless_domain::snapshot;
+use barbless_package::hook::Projection;
+use barbless_package::hook::snapshot;
 use barbless_sandbox::{Compiler, Config, JqFilter, Sandbox};
 use serde_json::{Value, json};
 

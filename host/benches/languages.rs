@@ -8,10 +8,10 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::Instant;
 
-use barbless_domain::grant::{Grant, Interface};
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::run::{Instance, RunInput, Snapshot, SnapshotItem, SnapshotState};
+use barbless_package::grant::{Grant, Interface};
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::identity::ApplicationId;
+use barbless_package::run::{Instance, RunInput, Snapshot, SnapshotItem, SnapshotState};
 use barbless_sandbox::{Compiler, Config, Sandbox};
 use serde_json::{Value, json};
 

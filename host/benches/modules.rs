@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use barbless_cluster::{Cluster, WatchEvent, WatchSpec};
 use barbless_devcluster::{Config, DevCluster, Server};
-use barbless_domain::identity::Gvk;
+use barbless_package::identity::Gvk;
 use clap::Parser;
 use futures::StreamExt as _;
 use futures::stream::BoxStream;

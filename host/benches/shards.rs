@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use applications::{CHANGES, all_ready, prepare, reactions};
 use barbless_cluster::Cluster;
 use barbless_devcluster::{Config, DevCluster};
-use barbless_domain::identity::Gvk;
+use barbless_package::identity::Gvk;
 use clap::Parser;
 use process::{cpu_seconds, megabytes, start_operator, typical_hooks, write};
 

@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 use barbless_catalog::Catalogue;
 use barbless_cluster::Cluster;
-use barbless_domain::attachment::{AttachmentSpec, BYTES_MAX, FIELDS, script};
-use barbless_domain::reason::Code;
-use barbless_domain::sensitive::{REDACTED, has_placeholder};
 use barbless_engine::bundle::extensions::Repositories;
 use barbless_engine::bundle::inline_component;
 use barbless_engine::files;
 use barbless_engine::report::{Exit, Report};
+use barbless_package::attachment::{AttachmentSpec, BYTES_MAX, FIELDS, script};
+use barbless_package::reason::Code;
+use barbless_package::values::sensitive::{REDACTED, has_placeholder};
 use serde_json::{Map, Value, json};
 
 use crate::cli::AttachFlags;

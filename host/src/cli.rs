@@ -4,8 +4,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use barbless_domain::queue::Time;
 use barbless_engine::flags::duration;
+use barbless_package::queue::Time;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
 mod arguments;
@@ -379,7 +379,7 @@ impl Render {
             || self.name.is_some()
             || self.platform.is_some()
             || self.kube_version.is_some()
-            || self.limits.overrides() != barbless_domain::limits::LimitOverrides::default()
+            || self.limits.overrides() != barbless_package::limits::LimitOverrides::default()
     }
 }
 

@@ -1,9 +1,9 @@
 //! One module for each command, and the dispatch to it.
 
-use barbless_domain::reason::Code;
 use barbless_engine::bundle::platform;
 use barbless_engine::process::runtime;
 use barbless_engine::report::{Exit, Report};
+use barbless_package::reason::Code;
 
 use crate::cli::{Cli, Command, DebugCommand};
 use crate::telemetry;

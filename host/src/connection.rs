@@ -2,10 +2,10 @@
 //!
 //! The operator does not use this: a `HELM_*` variable in its environment must not redirect it.
 
-use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
 use barbless_engine::setup::{self, ConfigOverrides, LoadedConfig, Override};
 use barbless_inspect::why::quoted;
+use barbless_package::reason::Code;
 use clap::{Args as _, FromArgMatches as _};
 
 use self::environment::Environment;

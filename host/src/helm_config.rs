@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
-use barbless_domain::catalogue::repository::Credentials;
 use barbless_engine::files;
 use barbless_engine::format::{list, text_of};
 use barbless_engine::report::Report;
+use barbless_package::catalogue::repository::Credentials;
 use serde_json::Value;
 
 /// A chart repository.

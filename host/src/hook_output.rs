@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use barbless_domain::run::{LogLevel, LogLine};
 use barbless_engine::progress::Notice;
 use barbless_engine::reconciler::DryRunHook;
 use barbless_engine::redaction::Redactor;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::printable;
 use barbless_engine::run_store::shown;
+use barbless_package::run::{LogLevel, LogLine};
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::TryRecvError;
 

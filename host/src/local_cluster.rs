@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use barbless_devcluster::{Config, DataTrouble, DevCluster, Error};
-use barbless_domain::reason::Code;
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::setup::client_by;
+use barbless_package::reason::Code;
 
 /// Starts a development cluster that is kept in the folder `cluster` of a data folder, if one is given.
 ///

@@ -3,14 +3,14 @@
 use std::path::Path;
 
 use barbless_cluster::Cluster;
-use barbless_domain::configuration::Trust;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::package::document::Document;
-use barbless_domain::package::{Manifest, PackageType};
-use barbless_domain::reason::Code;
 use barbless_engine::reconciler::{AutoGrant, Grants, Purpose};
 use barbless_engine::report::{self, Report};
 use barbless_engine::{bundle, files};
+use barbless_package::configuration::Trust;
+use barbless_package::identity::ApplicationId;
+use barbless_package::package::document::Document;
+use barbless_package::package::{Manifest, PackageType};
+use barbless_package::reason::Code;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 

@@ -4,17 +4,17 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use barbless_domain::configuration::{Configuration, KIND};
-use barbless_domain::deckhouse::assumptions;
-use barbless_domain::limits::GuestLimits;
-use barbless_domain::module::folder::GLOBAL_HOOKS;
-use barbless_domain::package::Package;
-use barbless_domain::reason::Code;
-use barbless_domain::requirement::Platform;
-use barbless_domain::values::{self, Patches};
 use barbless_engine::bundle::platform::{around, read_package};
 use barbless_engine::files;
 use barbless_engine::report::{Exit, Report, failure_of};
+use barbless_package::configuration::{Configuration, KIND};
+use barbless_package::limits::GuestLimits;
+use barbless_package::package::Package;
+use barbless_package::package::deckhouse::assumptions;
+use barbless_package::package::module::folder::GLOBAL_HOOKS;
+use barbless_package::package::requirement::Platform;
+use barbless_package::reason::Code;
+use barbless_package::values::{self, Patches};
 use serde_json::{Value, json};
 
 /// A platform, and what was assumed about it.

@@ -3,8 +3,8 @@
 use std::process::ExitCode;
 
 use barbless::cli::{Cli, Command};
-use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
+use barbless_package::reason::Code;
 use clap::Parser as _;
 
 #[cfg(all(target_os = "linux", target_env = "gnu"))]

@@ -4,8 +4,8 @@ use std::io::IsTerminal as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
-use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
+use barbless_package::reason::Code;
 
 use crate::cli::Output;
 

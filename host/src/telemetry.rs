@@ -2,10 +2,10 @@
 
 use std::io::IsTerminal as _;
 
-use barbless_domain::reason::Code;
 use barbless_engine::redaction::logs::Redacted;
 use barbless_engine::report::Report;
 use barbless_engine::spans::SPANS;
+use barbless_package::reason::Code;
 use opentelemetry::trace::TracerProvider as _;
 use opentelemetry_sdk::trace::SdkTracerProvider;
 use tracing_subscriber::filter::filter_fn;

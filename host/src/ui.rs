@@ -4,12 +4,12 @@ use std::io::{IsTerminal as _, Write as _};
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_domain::patch_collector::OperationResult;
-use barbless_domain::run::{RunEnd, RunRecord};
 use barbless_engine::progress::Notice;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::printable;
 use barbless_engine::run_store::shown;
+use barbless_package::patch_collector::OperationResult;
+use barbless_package::run::{RunEnd, RunRecord};
 use indicatif::{ProgressBar, ProgressStyle};
 
 /// How the failure in a notice is printed, if it has one.
@@ -165,7 +165,7 @@ impl Ui {
         for change in &record.values {
             // The value may be a secret: only where, never what.
             let verb = if change.value.is_some() { "set" } else { "remove" };
-            self.line(&match barbless_domain::run::ValuesChange::output_name(&change.pointer) {
+            self.line(&match barbless_package::run::ValuesChange::output_name(&change.pointer) {
                 Some(name) => format!("│  {verb} output {name}"),
                 None => format!("│  {verb} values {}", change.pointer),
             });

@@ -4,11 +4,11 @@ use std::cell::Cell;
 use std::io::Read as _;
 use std::path::Path;
 
-use barbless_domain::reason::Code;
-use barbless_domain::release::integers::{self, Integers};
-use barbless_domain::sensitive::{REDACTED, has_placeholder};
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::{bundle, process};
+use barbless_package::reason::Code;
+use barbless_package::values::sensitive::{REDACTED, has_placeholder};
+use barbless_release::release::integers::{self, Integers};
 use barbless_template::{self as template, Assigned};
 use serde_json::{Map, Value};
 

@@ -7,11 +7,11 @@ use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
 use arbitrary::Unstructured;
-use barbless_domain::grant::Grant;
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::limits::GuestLimits;
-use barbless_domain::run::{Instance, RunEnd, RunInput};
+use barbless_package::grant::Grant;
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::identity::ApplicationId;
+use barbless_package::limits::GuestLimits;
+use barbless_package::run::{Instance, RunEnd, RunInput};
 use barbless_sandbox::{Compiler, Config, LoadError, Sandbox};
 use serde_json::json;
 use wit_component::{ComponentEncoder, StringEncoding, embed_component_metadata};

@@ -6,9 +6,9 @@ use std::sync::LazyLock;
 
 use barbless_catalog::image::{Image, Part, Store, digest};
 use barbless_cluster::Record;
-use barbless_domain::event::Failure;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::schedule::{Schedule, Zone};
+use barbless_package::failure::Failure;
+use barbless_package::hook::schedule::{Schedule, Zone};
+use barbless_package::identity::ApplicationId;
 use barbless_template::{Assigned, Files, Input, Limits};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Map, Value, json};

@@ -197,9 +197,14 @@ fn crates_know_only_those_that_the_design_allows() {
         ("barbless-goregex", &[]),
         ("barbless-goformats", &[]),
         ("barbless-api", &[]),
-        ("barbless-domain", &["barbless-api", "barbless-goformats", "barbless-goregex", "barbless-yaml"]),
-        ("barbless-sandbox", &["barbless-domain", "barbless-sdk"]),
-        ("barbless-cluster", &["barbless-api", "barbless-domain", "barbless-yaml"]),
+        ("barbless-package", &["barbless-api", "barbless-goformats", "barbless-goregex", "barbless-yaml"]),
+        ("barbless-release", &["barbless-api", "barbless-goformats", "barbless-package", "barbless-yaml"]),
+        ("barbless-lifecycle", &["barbless-api", "barbless-goformats", "barbless-package", "barbless-release"]),
+        ("barbless-sandbox", &["barbless-package", "barbless-sdk"]),
+        (
+            "barbless-cluster",
+            &["barbless-api", "barbless-lifecycle", "barbless-package", "barbless-release", "barbless-yaml"],
+        ),
         ("barbless-template", &["barbless-goformats", "barbless-goregex", "barbless-yaml"]),
         ("barbless-health", &["barbless-yaml"]),
         (
@@ -207,7 +212,9 @@ fn crates_know_only_those_that_the_design_allows() {
             &[
                 "barbless-cluster",
                 "barbless-goformats",
-                "barbless-domain",
+                "barbless-lifecycle",
+                "barbless-package",
+                "barbless-release",
                 "barbless-health",
                 "barbless-sandbox",
                 "barbless-template",
@@ -219,15 +226,37 @@ fn crates_know_only_those_that_the_design_allows() {
             &[
                 "barbless-catalog",
                 "barbless-cluster",
-                "barbless-domain",
+                "barbless-lifecycle",
+                "barbless-package",
+                "barbless-release",
                 "barbless-engine",
                 "barbless-inspect",
                 "barbless-sandbox",
                 "barbless-yaml",
             ],
         ),
-        ("barbless-catalog", &["barbless-cluster", "barbless-domain", "barbless-engine", "barbless-yaml"]),
-        ("barbless-inspect", &["barbless-cluster", "barbless-domain", "barbless-engine", "barbless-health"]),
+        (
+            "barbless-catalog",
+            &[
+                "barbless-cluster",
+                "barbless-lifecycle",
+                "barbless-package",
+                "barbless-release",
+                "barbless-engine",
+                "barbless-yaml",
+            ],
+        ),
+        (
+            "barbless-inspect",
+            &[
+                "barbless-cluster",
+                "barbless-lifecycle",
+                "barbless-package",
+                "barbless-release",
+                "barbless-engine",
+                "barbless-health",
+            ],
+        ),
         ("barbless-devcluster", &["barbless-goformats", "barbless-goregex", "barbless-yaml"]),
         ("barbless-sdk", &["barbless-sdk-macros"]),
         ("barbless-sdk-macros", &[]),
@@ -325,12 +354,13 @@ fn every_member_takes_the_lints_of_the_workspace() {
 }
 
 #[test]
-fn the_domain_has_no_clock_environment_files_or_async() {
+fn the_pure_crates_have_no_clock_environment_files_or_async() {
     let members = members();
-    let domain = members.iter().find(|member| member.name == "barbless-domain").expect("there is a domain");
+    let pure = ["package", "release", "lifecycle"]
+        .map(|name| members.iter().find(|member| member.name == format!("barbless-{name}")).expect(name));
     let mut findings = Vec::new();
-    for file in sources(&members, domain) {
-        if is_test(domain, &file) {
+    for (member, file) in pure.iter().flat_map(|it| sources(&members, it).into_iter().map(move |file| (it, file))) {
+        if is_test(member, &file) {
             continue;
         }
         for (number, line) in code(&read(&file)) {
@@ -358,7 +388,7 @@ fn the_domain_has_no_clock_environment_files_or_async() {
             }
         }
     }
-    none(&findings, "the domain decides from its arguments alone");
+    none(&findings, "the pure crates decide from their arguments alone");
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! Packages that are wrong: what is wrong, where, why and what to do, with a code; and nothing is written.
 
-use barbless_domain::grant::{Grant, Interface};
-use barbless_domain::package::PackageSource;
 use barbless_engine::reconciler::Grants;
+use barbless_package::grant::{Grant, Interface};
+use barbless_package::package::PackageSource;
 use serde_json::{Value, json};
 
 use crate::support::{TestEngine, component, nothing, package};

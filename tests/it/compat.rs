@@ -15,9 +15,9 @@ use std::sync::Arc;
 use barbless::cli::{Cli, Command};
 use barbless_cluster::Cluster;
 use barbless_devcluster::DevCluster;
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_operator::config::Config;
 use barbless_operator::controller::Operator;
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
 use clap::Parser as _;
 use serde_json::{Value, json};
 
@@ -53,7 +53,7 @@ impl Release {
 }
 
 /// The component whose hook `token` generates `internal.token`, and the rest of its package.
-pub(crate) fn token_package() -> barbless_domain::package::PackageSource {
+pub(crate) fn token_package() -> barbless_package::package::PackageSource {
     let mut source = barbless_engine::bundle::read(&V0_1_0.fixture("package")).unwrap();
     source.insert("hooks/compat-hooks.wasm", component("tests/guests/rebuilt-0-1-0.wasm")).unwrap();
     source
@@ -171,7 +171,7 @@ impl RecordedCluster {
         if self.find("v1", "Secret", "default", "settings").await.is_none() {
             return;
         }
-        let metadata = json!({"name": "settings", "annotations": {barbless_domain::grant::policy::USABLE_BY: "demo"}});
+        let metadata = json!({"name": "settings", "annotations": {barbless_package::grant::policy::USABLE_BY: "demo"}});
         let consent = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata});
         self.api.apply_object("administrator", "default", &consent).await.unwrap();
         self.server.clear_journal();
@@ -180,7 +180,7 @@ impl RecordedCluster {
     /// The upgrade step for an operator that has not signed its records.
     async fn provide_a_missing_key(&self) {
         let namespace = self.release.operator_namespace;
-        if self.find("v1", "Secret", namespace, barbless_domain::grant::policy::RECORD_KEY_SECRET).await.is_none() {
+        if self.find("v1", "Secret", namespace, barbless_package::grant::policy::RECORD_KEY_SECRET).await.is_none() {
             self.api.apply_object("administrator", namespace, &crate::support::record_key_for_all()).await.unwrap();
             self.server.clear_journal();
         }

@@ -113,7 +113,7 @@ async fn a_hook_that_cannot_run_must_be_skipped_and_ignored_fields_are_a_conditi
     env.fails_with("web", "NotWebAssembly").await;
     assert_eq!(env.config_map("web-config").await, serde_json::Value::Null);
 
-    let skip = barbless_domain::request::SKIP_HOOKS;
+    let skip = barbless_package::request::SKIP_HOOKS;
     env.cluster.annotate_application(&env.id("web"), skip, Some("hooks/batchhooks")).await.unwrap();
     assert_eq!(condition(&env.ready("web").await, "RequestsAccepted"), "");
     env.change("web", json!({"settingsVersion": 1})).await;

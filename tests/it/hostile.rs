@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use barbless_domain::event::Event;
-use barbless_domain::limits::LimitOverrides;
-use barbless_domain::package::PackageSource;
-use barbless_domain::pipeline::App;
-use barbless_domain::run::{RunEnd, RunRecord};
+use barbless_lifecycle::event::Event;
+use barbless_lifecycle::pipeline::App;
+use barbless_package::limits::LimitOverrides;
+use barbless_package::package::PackageSource;
+use barbless_package::run::{RunEnd, RunRecord};
 use serde_json::json;
 
 use crate::support::{TestApplication, TestEngine, component, nothing, package};

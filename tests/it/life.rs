@@ -1,9 +1,9 @@
 //! The life of an application, from installation to the last object.
 
-use barbless_domain::event::Event;
-use barbless_domain::pipeline::App;
-use barbless_domain::request::{ROLLBACK_TO, TAKE_OVER};
 use barbless_engine::bundle;
+use barbless_lifecycle::event::Event;
+use barbless_lifecycle::pipeline::App;
+use barbless_package::request::{ROLLBACK_TO, TAKE_OVER};
 use serde_json::json;
 
 use crate::support::{TestEngine, built, eventually, nothing, package};
@@ -62,7 +62,7 @@ async fn a_new_version_upgrades_in_place() {
     let manifest = String::from_utf8(second).unwrap().replace("1.0.0", "2.0.0");
     let template = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: moves-config\ndata:\n  version: {{ .Application.Package.Version | quote }}\n";
     app.set_package(
-        barbless_domain::package::PackageSource::new()
+        barbless_package::package::PackageSource::new()
             .with("package.yaml", &manifest)
             .with("templates/config.yaml", template),
     );

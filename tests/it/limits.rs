@@ -7,13 +7,13 @@ use serde_json::{Value, json};
 use crate::support::{OperatorEnv, barbless, component, plain, text};
 
 /// A package whose hook allocates as many MiB as the setting `word` says.
-fn allocating(name: &str) -> barbless_domain::package::PackageSource {
+fn allocating(name: &str) -> barbless_package::package::PackageSource {
     let mut source = plain(name, "1.0.0", "");
     source.insert("hooks/allocating.wasm", component("tests/guests/allocating.wasm")).unwrap();
     source
 }
 
-fn write(folder: &Path, source: &barbless_domain::package::PackageSource) {
+fn write(folder: &Path, source: &barbless_package::package::PackageSource) {
     for (path, bytes) in source.iter() {
         std::fs::create_dir_all(folder.join(path).parent().unwrap()).unwrap();
         std::fs::write(folder.join(path), bytes).unwrap();
@@ -121,10 +121,10 @@ async fn a_list_for_a_hook_has_at_most_ten_thousand_objects() {
         cluster.apply_object("test", "default", &object).await.unwrap();
     }
     let list = async |labels: &str| {
-        let selectors = barbless_domain::external::Selectors { labels: labels.to_owned(), fields: String::new() };
+        let selectors = barbless_package::run::external::Selectors { labels: labels.to_owned(), fields: String::new() };
         cluster
             .list_selected(
-                &barbless_domain::identity::Gvk::parse("v1", "ConfigMap").unwrap(),
+                &barbless_package::identity::Gvk::parse("v1", "ConfigMap").unwrap(),
                 Some("default"),
                 &selectors,
             )

@@ -37,7 +37,7 @@ async fn what_hooks_measure_is_exported_as_long_as_the_application_is_there() {
 }
 
 /// How many kinds of runs there were: a hook, and why it ran.
-fn runs_of(records: &[std::sync::Arc<barbless_domain::run::RunRecord>]) -> usize {
+fn runs_of(records: &[std::sync::Arc<barbless_package::run::RunRecord>]) -> usize {
     let kinds: std::collections::BTreeSet<_> =
         records.iter().map(|record| (record.hook.clone(), record.trigger.as_str())).collect();
     kinds.len()

@@ -1,7 +1,7 @@
 //! Configurations of shell-operator in a package: they say why a hook runs, and what is wrong with them is told.
 
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::package::PackageSource;
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::package::PackageSource;
 use serde_json::Value;
 
 use crate::support::{TestEngine, barbless_command, component, nothing, package, root};

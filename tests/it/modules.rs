@@ -18,8 +18,8 @@ pub(crate) mod standby;
 mod webhooks;
 
 use barbless_cluster::crd;
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::package::PackageSource;
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::package::PackageSource;
 use serde_json::{Value, json};
 
 use crate::support::{TestOperator, TestPlatform, converged, eventually, module, with_guest};

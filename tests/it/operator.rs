@@ -20,10 +20,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use barbless::cli::{Cli, Command};
-use barbless_domain::identity::{ApplicationId, Gvk};
-use barbless_domain::package::PackageSource;
 use barbless_operator::config::Config;
 use barbless_operator::controller::Operator;
+use barbless_package::identity::{ApplicationId, Gvk};
+use barbless_package::package::PackageSource;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 

@@ -6,16 +6,16 @@ use std::process::{Child, Stdio};
 use std::sync::Arc;
 
 use crate::support::plan::{PlanRequest, foresee};
-use barbless_domain::event::Failure;
-use barbless_domain::grant::Grant;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::package::{Package, PackageSource};
-use barbless_domain::queue::Time;
 use barbless_engine::bundle;
 use barbless_engine::bundle::Bundles;
 use barbless_engine::reconciler::Grants;
 use barbless_engine::report::Exit;
 use barbless_engine::review::{Change, Document};
+use barbless_package::failure::Failure;
+use barbless_package::grant::Grant;
+use barbless_package::identity::ApplicationId;
+use barbless_package::package::{Package, PackageSource};
+use barbless_package::queue::Time;
 use futures::future::BoxFuture;
 use serde_json::{Value, json};
 
@@ -151,7 +151,7 @@ async fn a_dropped_object_is_deleted_and_somebody_elses_field_is_a_conflict() {
     assert_eq!((document.exit(), document.problems[0].reason.as_str()), (Exit::Failed, "FieldConflict"));
 
     let rules = json!([{"object": "ConfigMap/plain-config", "field": ".data", "do": "take"}]);
-    let rules = barbless_domain::release::conflict::rules(&rules).unwrap();
+    let rules = barbless_release::release::conflict::rules(&rules).unwrap();
     let document =
         plan(&engine, &PlanRequest { rules, ..wish(&engine, "plain", &configured(), json!({"replicas": 3})) }).await;
     assert_eq!((document.objects[0].change, document.exit()), (Change::Change, Exit::Difference));

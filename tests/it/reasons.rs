@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use barbless_domain::event::Failure;
-use barbless_domain::reason::Reason;
 use barbless_engine::report::{Exit, Report};
+use barbless_package::failure::Failure;
+use barbless_package::reason::Reason;
 
 use crate::support::{barbless, root, text};
 
 /// Paths that are not scanned: tests, the table itself, and code that speaks the vocabulary of Kubernetes, Argo CD, jq,
 /// Go or Helm.
-const SKIPPED: &str = "node_modules tests tests.rs benches examples target domain/src/fixtures.rs reason/table.rs \
+const SKIPPED: &str = "node_modules tests tests.rs benches examples target src/fixtures.rs src/fixtures reason/table.rs \
     host/scaffold host/devcluster host/health host/languages/jq host/languages/quickjs guest-sdk/macros \
     template/src/funcs template/src/gofmt template/src/gofmt.rs template/src/yaml template/src/generated \
     template/src/object.rs template/src/chart.rs template/src/render.rs api/src/crd api/src/crd.rs";

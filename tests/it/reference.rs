@@ -5,10 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use barbless::cli::Cli;
-use barbless_domain::metrics::Metrics;
-use barbless_domain::reason::{AREAS, ExitClass};
-use barbless_domain::run::{Measurement, MetricKind, RunRecord};
 use barbless_engine::report::Exit;
+use barbless_package::reason::{AREAS, ExitClass};
+use barbless_package::run::metrics::Metrics;
+use barbless_package::run::{Measurement, MetricKind, RunRecord};
 use clap::{Arg, ArgAction, Command, CommandFactory as _};
 use serde_json::{Value, json};
 use tower::ServiceExt as _;

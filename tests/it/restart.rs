@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::package::PackageSource;
-use barbless_domain::pipeline::{App, DeletionStep};
-use barbless_domain::run::RunRecord;
 use barbless_engine::bundle;
 use barbless_engine::reconciler::Grants;
+use barbless_lifecycle::pipeline::{App, DeletionStep};
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::package::PackageSource;
+use barbless_package::run::RunRecord;
 use serde_json::{Value, json};
 
 use crate::support::{TestApplication, TestEngine, built, eventually, stop};

@@ -4,9 +4,9 @@ use std::path::Path;
 use std::process::Output;
 use std::sync::Arc;
 
-use barbless_domain::event::Event;
-use barbless_domain::run::RunRecord;
 use barbless_engine::run_store::{Archive, RunLog};
+use barbless_lifecycle::event::Event;
+use barbless_package::run::RunRecord;
 use serde_json::{Value, json};
 
 use crate::support::{Polling, TestApplication, TestEngine, barbless, built, component, package, root, text};

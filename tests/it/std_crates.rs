@@ -4,10 +4,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use barbless::build::{Options, build_crate};
-use barbless_domain::grant::{Grant, Interface};
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::run::{Instance, LogLevel, RunEnd, RunInput, RunOutcome};
+use barbless_package::grant::{Grant, Interface};
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::identity::ApplicationId;
+use barbless_package::run::{Instance, LogLevel, RunEnd, RunInput, RunOutcome};
 use serde_json::{Value, json};
 
 use crate::support::{component, install_wasm_targets, root, sandbox};

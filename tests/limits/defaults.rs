@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use barbless_domain::limits::{self, GuestLimits, JqLimits};
+use barbless_package::limits::{self, GuestLimits, JqLimits};
 
 const MIB: u64 = 1 << 20;
 

@@ -70,7 +70,6 @@ impl ExitClass {
 
 /// A reason code and its documentation. The texts are Markdown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Reason {
     /// The code, in PascalCase.
     pub code: &'static str,
@@ -86,7 +85,6 @@ pub struct Reason {
 
 /// The reason codes of one part of Barbless.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Area {
     /// The heading in the error reference.
     pub title: &'static str,

@@ -16,7 +16,6 @@ const INVALID: &str = Code::SettingsSourceInvalid.as_str();
 /// One entry of `spec.settingsFrom`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct SettingsSource {
     /// `Secret`, `ConfigMap` or `Application`.
     pub kind: String,

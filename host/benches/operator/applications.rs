@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use barbless_cluster::{ApplicationEvent, Cluster, WatchEvent, WatchSpec};
-use barbless_domain::identity::{ApplicationId, Gvk};
+use barbless_package::identity::{ApplicationId, Gvk};
 use futures::StreamExt as _;
 use serde_json::json;
 

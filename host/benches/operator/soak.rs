@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use barbless_cluster::{Cluster, WatchEvent, WatchSpec};
-use barbless_domain::identity::Gvk;
+use barbless_package::identity::Gvk;
 use futures::StreamExt as _;
 use serde_json::json;
 

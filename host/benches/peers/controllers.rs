@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use barbless_domain::identity::ApplicationId;
+use barbless_package::identity::ApplicationId;
 use futures::StreamExt as _;
 use serde_json::json;
 use tokio::process::Child;

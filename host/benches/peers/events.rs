@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use barbless_domain::identity::ApplicationId;
+use barbless_package::identity::ApplicationId;
 use futures::StreamExt as _;
 use serde_json::{Value, json};
 use tokio::process::Child;

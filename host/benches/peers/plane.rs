@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use axum::http::Request;
 use barbless_cluster::{Cluster, WatchEvent, WatchSpec};
-use barbless_domain::identity::Gvk;
+use barbless_package::identity::Gvk;
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use serde_json::Value;

@@ -6,11 +6,11 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read};
 
-use barbless_domain::deckhouse::ignored::HookScan;
-use barbless_domain::event::Failure;
-use barbless_domain::package::{FILES_MAX, PackageSource};
-use barbless_domain::reason::Code;
 use barbless_engine::bundle::{self, DEPTH, PACKAGE_BYTES};
+use barbless_package::failure::Failure;
+use barbless_package::package::deckhouse::ignored::HookScan;
+use barbless_package::package::{FILES_MAX, PackageSource};
+use barbless_package::reason::Code;
 use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
 use tar::EntryType;

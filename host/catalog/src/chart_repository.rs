@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_domain::catalogue::VersionId;
-use barbless_domain::catalogue::chart_index::{Entry, Index};
-use barbless_domain::event::Failure;
 use barbless_engine::process::blocking;
+use barbless_package::catalogue::VersionId;
+use barbless_package::catalogue::chart_index::{Entry, Index};
+use barbless_package::failure::Failure;
 use futures::FutureExt as _;
 use tokio::time::Instant;
 

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::{Cluster, Observation};
-use barbless_domain::catalogue::repository::Repository;
-use barbless_domain::catalogue::usage::{self, Demand, Kind, Objects, User};
-use barbless_domain::catalogue::{Meta, Published};
 use barbless_engine::process::blocking;
+use barbless_package::catalogue::repository::Repository;
+use barbless_package::catalogue::usage::{self, Demand, Kind, Objects, User};
+use barbless_package::catalogue::{Meta, Published};
 use futures::stream::SelectAll;
 use futures::{FutureExt as _, StreamExt as _};
 use serde_json::Value;

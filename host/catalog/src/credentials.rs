@@ -4,10 +4,10 @@
 use std::collections::BTreeSet;
 
 use barbless_cluster::{WatchEvent, WatchSpec};
-use barbless_domain::catalogue::repository::Repository;
-use barbless_domain::event::Failure;
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::reason::Code;
+use barbless_package::catalogue::repository::Repository;
+use barbless_package::failure::Failure;
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::reason::Code;
 use futures::StreamExt as _;
 use futures::stream::{BoxStream, SelectAll};
 

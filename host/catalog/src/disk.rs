@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::time::SystemTime;
 use std::{fs, io};
 
-use barbless_domain::event::Failure;
 use barbless_engine::process::blocking;
+use barbless_package::failure::Failure;
 
 use super::image::{IMAGE_BYTES, Part, Store, digest};
 use super::layout::{read_file, replace};

@@ -9,15 +9,15 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use barbless_domain::catalogue::VersionId;
-use barbless_domain::event::Failure;
-use barbless_domain::limits::{PACKAGES_PER_REPOSITORY, VERSIONS_PER_PACKAGE};
-use barbless_domain::package::chart::{CHART, package_name};
-use barbless_domain::package::{MANIFEST, PackageSource};
-use barbless_domain::reason::Code;
-use barbless_domain::requirement::parse_version;
 use barbless_engine::bundle::{self, chart, chart_files};
 use barbless_engine::process::blocking;
+use barbless_package::catalogue::VersionId;
+use barbless_package::failure::Failure;
+use barbless_package::limits::{PACKAGES_PER_REPOSITORY, VERSIONS_PER_PACKAGE};
+use barbless_package::package::chart::{CHART, package_name};
+use barbless_package::package::requirement::parse_version;
+use barbless_package::package::{MANIFEST, PackageSource};
+use barbless_package::reason::Code;
 
 use self::identity::Identity;
 use super::image::{Image, Part};

@@ -1,9 +1,9 @@
 //! An OCI image that holds files. Wherever it is read from, digests and sizes are verified here, before it is unpacked.
 
-use barbless_domain::event::Failure;
-use barbless_domain::package::PackageSource;
-use barbless_domain::reason::Code;
 use barbless_engine::process::blocking;
+use barbless_package::failure::Failure;
+use barbless_package::package::PackageSource;
+use barbless_package::reason::Code;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
@@ -200,7 +200,7 @@ pub(super) fn descriptor(media_type: &str, bytes: &[u8]) -> serde_json::Value {
 
 /// `sha256:…`.
 pub fn digest(bytes: &[u8]) -> String {
-    barbless_domain::package::hex(&Sha256::digest(bytes))
+    barbless_package::package::hex(&Sha256::digest(bytes))
 }
 
 /// The digits of a digest, which are safe in a path and a URL.

@@ -5,12 +5,12 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use barbless_domain::catalogue::VersionId;
-use barbless_domain::event::Failure;
-use barbless_domain::package::MANIFEST;
-use barbless_domain::package::chart::CHART;
-use barbless_domain::reason::Code;
 use barbless_engine::process::blocking;
+use barbless_package::catalogue::VersionId;
+use barbless_package::failure::Failure;
+use barbless_package::package::MANIFEST;
+use barbless_package::package::chart::CHART;
+use barbless_package::reason::Code;
 use serde_json::{Value, json};
 
 use super::image::{DOCUMENT_BYTES, Image, Part, Store, descriptor, digest, hex_of};

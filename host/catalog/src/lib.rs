@@ -12,17 +12,17 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use barbless_cluster::Cluster;
-use barbless_domain::catalogue::chart_index::Index;
-use barbless_domain::catalogue::repository::Repository;
-use barbless_domain::catalogue::signature::{Verification, is_unverified};
-use barbless_domain::catalogue::usage::Kind;
-use barbless_domain::catalogue::{Published, VersionId, metadata};
-use barbless_domain::event::Failure;
-use barbless_domain::package::PackageSource;
-use barbless_domain::reason::Code;
 use barbless_engine::bundle::Bundles;
 use barbless_engine::bundle::extensions::{Repositories, of_component};
 use barbless_engine::process::blocking;
+use barbless_package::catalogue::chart_index::Index;
+use barbless_package::catalogue::repository::Repository;
+use barbless_package::catalogue::signature::{Verification, is_unverified};
+use barbless_package::catalogue::usage::Kind;
+use barbless_package::catalogue::{Published, VersionId, metadata};
+use barbless_package::failure::Failure;
+use barbless_package::package::PackageSource;
+use barbless_package::reason::Code;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use serde_json::Value;
@@ -57,7 +57,7 @@ pub mod signature;
 mod tests;
 pub mod typed_url;
 
-pub use barbless_domain::catalogue::LOCAL;
+pub use barbless_package::catalogue::LOCAL;
 
 /// Bundles that are fetched from one repository at a time; each is in memory twice while it is unpacked.
 const DOWNLOADS: usize = 4;

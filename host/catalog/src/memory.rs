@@ -5,11 +5,11 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use barbless_domain::catalogue::VersionId;
-use barbless_domain::catalogue::signature::Verification;
-use barbless_domain::event::Failure;
-use barbless_domain::package::PackageSource;
 use barbless_engine::process::internal;
+use barbless_package::catalogue::VersionId;
+use barbless_package::catalogue::signature::Verification;
+use barbless_package::failure::Failure;
+use barbless_package::package::PackageSource;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
 

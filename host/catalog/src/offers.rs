@@ -1,9 +1,9 @@
 //! The versions and channels that automatic updates choose from. They are watched from the first use on.
 
 use barbless_cluster::Cluster;
-use barbless_domain::catalogue::repository::Repository;
-use barbless_domain::catalogue::usage::Kind;
-use barbless_domain::update::{Offer, Offers};
+use barbless_lifecycle::update::{Offer, Offers};
+use barbless_package::catalogue::repository::Repository;
+use barbless_package::catalogue::usage::Kind;
 
 use super::Catalogue;
 use super::controller::Reflector;

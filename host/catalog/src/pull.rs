@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use barbless_domain::catalogue::VersionId;
-use barbless_domain::catalogue::selection::{Wanted, version_of_tag};
-use barbless_domain::event::Failure;
+use barbless_package::catalogue::VersionId;
+use barbless_package::catalogue::selection::{Wanted, version_of_tag};
+use barbless_package::failure::Failure;
 
 use super::image::{Image, Part};
 use super::registry::{NOT_FOUND, Registry};

@@ -1,11 +1,11 @@
 //! Publishes a bundle in a registry, with the images by which a scan finds it.
 
-use barbless_domain::catalogue::VersionId;
-use barbless_domain::catalogue::metadata::CHANGELOG;
-use barbless_domain::event::Failure;
-use barbless_domain::package::chart::CHART;
-use barbless_domain::package::{MANIFEST, PackageSource, PackageType};
-use barbless_domain::reason::Code;
+use barbless_package::catalogue::VersionId;
+use barbless_package::catalogue::metadata::CHANGELOG;
+use barbless_package::failure::Failure;
+use barbless_package::package::chart::CHART;
+use barbless_package::package::{MANIFEST, PackageSource, PackageType};
+use barbless_package::reason::Code;
 
 use super::image::{Image, Part, Store as _, digest};
 use super::registry::Registry;

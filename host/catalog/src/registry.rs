@@ -9,11 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::time::Duration;
 
-use barbless_domain::catalogue::repository::{Access, Credentials};
-use barbless_domain::catalogue::retry::{self, Next};
-use barbless_domain::event::Failure;
-use barbless_domain::reason::Code;
 use barbless_engine::report::chain;
+use barbless_package::catalogue::repository::{Access, Credentials};
+use barbless_package::catalogue::retry::{self, Next};
+use barbless_package::failure::Failure;
+use barbless_package::reason::Code;
 use reqwest::{Method, Response, StatusCode, Url, header};
 use serde::Deserialize;
 use tokio::time::Instant;

@@ -6,18 +6,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_cluster::Cluster;
-use barbless_domain::catalogue::chart_index::{Entry, Index};
-use barbless_domain::catalogue::metadata::{self, CHANGELOG};
-use barbless_domain::catalogue::signature::is_unverified;
-use barbless_domain::catalogue::usage::{Demand, User};
-use barbless_domain::catalogue::{EXISTS_LABEL, LOCAL, Meta, Published, VersionId, usage};
-use barbless_domain::event::Failure;
-use barbless_domain::identity::dns_label;
-use barbless_domain::limits::{CHANNELS_PER_PACKAGE, PACKAGES_PER_REPOSITORY, VERSIONS_PER_PACKAGE};
-use barbless_domain::package::{Package, PackageSource};
-use barbless_domain::reason::Code;
 use barbless_engine::process::blocking;
 use barbless_engine::report::failure_of;
+use barbless_package::catalogue::chart_index::{Entry, Index};
+use barbless_package::catalogue::metadata::{self, CHANGELOG};
+use barbless_package::catalogue::signature::is_unverified;
+use barbless_package::catalogue::usage::{Demand, User};
+use barbless_package::catalogue::{EXISTS_LABEL, LOCAL, Meta, Published, VersionId, usage};
+use barbless_package::failure::Failure;
+use barbless_package::identity::dns_label;
+use barbless_package::limits::{CHANNELS_PER_PACKAGE, PACKAGES_PER_REPOSITORY, VERSIONS_PER_PACKAGE};
+use barbless_package::package::{Package, PackageSource};
+use barbless_package::reason::Code;
 use futures::FutureExt as _;
 use serde_json::{Value, json};
 

@@ -3,10 +3,10 @@
 //! cosign 2 keeps them as the layers of the tag `sha256-HEX.sig`. cosign 3 attaches Sigstore bundles as OCI referrers; a
 //! registry without the referrers API lists those in the index `sha256-HEX`.
 
-use barbless_domain::catalogue::signature::SIGN_PREDICATE;
-use barbless_domain::event::Failure;
-use barbless_domain::reason::Code;
 use barbless_engine::format::{list, text_of};
+use barbless_package::catalogue::signature::SIGN_PREDICATE;
+use barbless_package::failure::Failure;
+use barbless_package::reason::Code;
 use serde_json::Value;
 
 use super::image::{Image, Part, Store, verified};

@@ -1,8 +1,8 @@
 //! A URL that the user of a command has typed. As in Helm, it may have a login and a query.
 
-use barbless_domain::catalogue::repository::Credentials;
-use barbless_domain::event::Failure;
-use barbless_domain::reason::Code;
+use barbless_package::catalogue::repository::Credentials;
+use barbless_package::failure::Failure;
+use barbless_package::reason::Code;
 use reqwest::Url;
 
 /// It has no `Debug`, because the login and the query are secret.

@@ -13,11 +13,11 @@ use barbless_cluster::{
     ReleaseWriter, helm_marks,
 };
 use barbless_devcluster::{Config, DevCluster};
-use barbless_domain::grant::Scope;
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::release::history::{self, Action};
-use barbless_domain::release::{InventoryItem, Plan, PlanInput, ReleaseAction, ReleaseStatus, Rendered, plan};
-use barbless_domain::values::Patches;
+use barbless_package::grant::Scope;
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::values::Patches;
+use barbless_release::release::history::{self, Action};
+use barbless_release::release::{InventoryItem, Plan, PlanInput, ReleaseAction, ReleaseStatus, Rendered, plan};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 

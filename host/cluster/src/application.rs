@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_domain::application::AnnotationRequests;
-use barbless_domain::application::Intent;
-use barbless_domain::application::status;
-use barbless_domain::event::Failure;
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::pipeline::DeletionStep;
-use barbless_domain::reason::Code;
-use barbless_domain::request::ROLLBACK_TO;
-use barbless_domain::update::UpdateStatus;
+use barbless_lifecycle::pipeline::DeletionStep;
+use barbless_lifecycle::update::UpdateStatus;
+use barbless_package::failure::Failure;
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::reason::Code;
+use barbless_package::request::ROLLBACK_TO;
+use barbless_release::application::AnnotationRequests;
+use barbless_release::application::Intent;
+use barbless_release::application::status;
 use futures::{Stream, StreamExt};
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -305,7 +305,7 @@ impl Cluster {
         let target = reference(id);
         let resource = self.resolve(&target.gvk).await?;
         let at = Target { resource: &resource, object: &target };
-        self.delete_in(&at, barbless_domain::patch_collector::Propagation::Background, None).await
+        self.delete_in(&at, barbless_package::patch_collector::Propagation::Background, None).await
     }
 
     /// Deletes an Application as `kubectl delete --cascade=orphan` does, which keeps its release.
@@ -316,7 +316,7 @@ impl Cluster {
         let target = reference(id);
         let resource = self.resolve(&target.gvk).await?;
         let at = Target { resource: &resource, object: &target };
-        self.delete_in(&at, barbless_domain::patch_collector::Propagation::Orphan, Some(uid)).await.map(drop)
+        self.delete_in(&at, barbless_package::patch_collector::Propagation::Orphan, Some(uid)).await.map(drop)
     }
 
     /// Sets or removes an annotation of an Application.
@@ -578,7 +578,7 @@ impl Cluster {
     pub async fn write_refusal(
         &self,
         (namespace, name): (&str, &str),
-        status: &barbless_domain::status::Status,
+        status: &barbless_lifecycle::status::Status,
         now: Timestamp,
     ) -> Result<bool, Error> {
         let target = ObjectRef { gvk: gvk(), namespace: namespace.to_owned(), name: name.to_owned() };
@@ -588,12 +588,12 @@ impl Cluster {
     pub(crate) async fn refuse(
         &self,
         target: &ObjectRef,
-        status: &barbless_domain::status::Status,
+        status: &barbless_lifecycle::status::Status,
         pending_deletion: Option<PendingDeletion>,
         now: Timestamp,
     ) -> Result<bool, Error> {
         self.change_status(target, |before, _| {
-            let status = barbless_domain::status::object::refusal(status, pending_deletion.clone(), before, now);
+            let status = barbless_lifecycle::status::object::refusal(status, pending_deletion.clone(), before, now);
             (status != *before).then_some(status)
         })
         .await

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use barbless_domain::attachment::policy::AttachmentRequest;
-use barbless_domain::gitops::is_applied_with_others;
-use barbless_domain::grant::approval::{Approval, ApprovalRequest};
-use barbless_domain::identity::{Gvk, ObjectRef};
+use barbless_package::attachment::policy::AttachmentRequest;
+use barbless_package::grant::approval::{Approval, ApprovalRequest};
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::manifest::gitops::is_applied_with_others;
 use futures::{Stream, StreamExt as _};
 use serde::Deserialize as _;
 use serde_json::{Value, json};

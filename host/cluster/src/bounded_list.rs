@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use barbless_domain::json::{DocumentBudget, JsonError, memory_of};
+use barbless_package::json::{DocumentBudget, JsonError, memory_of};
 use barbless_yaml::JsonText;
 use futures::AsyncReadExt as _;
 use serde::Deserialize;
@@ -126,7 +126,7 @@ mod tests {
         let all = Selection::all("", false);
         let text = br#"{"items": [{"spec": {"$serde_json::private::RawValue": "{"}, "z": 1}, {"z": 2}]}"#;
         let page = PageReader::new(ListBound::NONE, &all).parse(text).unwrap();
-        assert!(barbless_domain::json::budget::has_unreadable_part(&page["items"][0]));
+        assert!(barbless_package::json::budget::has_unreadable_part(&page["items"][0]));
         assert_eq!(page["items"][1], json!({"z": 2}));
     }
 

@@ -1,14 +1,14 @@
 //! PackageRepositories, ApplicationPackages and ApplicationPackageVersions: read and written as JSON.
 
-use barbless_domain::application::status::whole_seconds;
-use barbless_domain::catalogue::signature::VERIFIED;
-use barbless_domain::catalogue::usage::{Kind, Write};
-use barbless_domain::catalogue::{
+use barbless_package::catalogue::signature::VERIFIED;
+use barbless_package::catalogue::usage::{Kind, Write};
+use barbless_package::catalogue::{
     DRAFT_LABEL, EXISTS_LABEL, METADATA_LOADED, PACKAGE_LABEL, PIN_ANNOTATION, REPOSITORY_LABEL, VersionId,
 };
-use barbless_domain::event::Failure;
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::patch_collector::Propagation;
+use barbless_package::failure::Failure;
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::patch_collector::Propagation;
+use barbless_release::application::status::whole_seconds;
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! Keeps the operator from overwriting another product's CRDs of the same names.
 
-use barbless_domain::identity::ObjectRef;
+use barbless_package::identity::ObjectRef;
 use serde_json::Value;
 
 use crate::application::MANAGER;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use barbless_domain::release::OUTPUT_LINES;
+use barbless_release::release::OUTPUT_LINES;
 use http::header;
 use jiff::Timestamp;
 use kube::api::{ListParams, LogParams};

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
-use barbless_domain::grant::Scope;
-use barbless_domain::identity::Gvk;
+use barbless_package::grant::Scope;
+use barbless_package::identity::Gvk;
 use futures::FutureExt as _;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{APIResource, APIResourceList};
 use kube::core::ApiResource;

@@ -1,11 +1,11 @@
 //! Finds and undoes edits of a release's objects. A dry run tells, so defaults and mutating webhooks are not drift.
 
-use barbless_domain::drift::{self, EditState, ObjectEdit};
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::release::conflict::{self, Rule, Settled, Settlement};
-use barbless_domain::release::prune_protection::PruneProtection;
-use barbless_domain::release::{ReleaseObject, changes_nothing};
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::identity::ApplicationId;
+use barbless_release::drift::{self, EditState, ObjectEdit};
+use barbless_release::release::conflict::{self, Rule, Settled, Settlement};
+use barbless_release::release::prune_protection::PruneProtection;
+use barbless_release::release::{ReleaseObject, changes_nothing};
 use serde_json::Value;
 
 use crate::application::MANAGER;

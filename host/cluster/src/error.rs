@@ -2,13 +2,13 @@
 
 use std::fmt;
 
-pub(crate) use barbless_domain::error::chain;
-use barbless_domain::grant::policy::is_hook_manager;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::reason::Code;
-use barbless_domain::release::conflict;
-use barbless_domain::release::prune_protection::PATCH_MANAGER;
+pub(crate) use barbless_package::error::chain;
+use barbless_package::grant::policy::is_hook_manager;
+use barbless_package::identity::ApplicationId;
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::reason::Code;
+use barbless_release::release::conflict;
+use barbless_release::release::prune_protection::PATCH_MANAGER;
 
 /// A request that failed.
 #[derive(Debug, thiserror::Error)]

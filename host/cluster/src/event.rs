@@ -3,8 +3,8 @@
 //! One Event per application, reason and message; a repetition raises its count. Writing an Event never fails the work
 //! that it is about: a failure is only logged.
 
-use barbless_domain::application::status::whole_seconds;
-use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_release::application::status::whole_seconds;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -71,7 +71,7 @@ impl Cluster {
         let hash = hex::encode(&hasher.finalize()[..8]);
         let about = crate::application::reference(application);
         let target = ObjectRef {
-            gvk: barbless_domain::identity::Gvk {
+            gvk: barbless_package::identity::Gvk {
                 group: String::new(),
                 version: "v1".to_owned(),
                 kind: "Event".to_owned(),

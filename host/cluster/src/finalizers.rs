@@ -1,13 +1,13 @@
 //! Writes the finalizers of controllers. Each request depends on the version of the object that it was decided on.
 
-use barbless_domain::controller::{FinalizerChange, FinalizerWrite, ObjectKey, Sweep, WantedShares};
-use barbless_domain::event::Failure;
-use barbless_domain::grant::policy::hook_manager;
-use barbless_domain::grant::{self, Denial, Scope};
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::patch_collector::Operation;
-use barbless_domain::reason::Code;
-use barbless_domain::release::access::ReleaseAccess;
+use barbless_package::failure::Failure;
+use barbless_package::grant::policy::hook_manager;
+use barbless_package::grant::{self, Denial, Scope};
+use barbless_package::hook::controller::{FinalizerChange, FinalizerWrite, ObjectKey, Sweep, WantedShares};
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::patch_collector::Operation;
+use barbless_package::reason::Code;
+use barbless_release::release::access::ReleaseAccess;
 use serde_json::{Value, json};
 
 use crate::discovery::Resource;

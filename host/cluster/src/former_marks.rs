@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use barbless_domain::grant::policy::{hook_manager, is_hook_manager};
-use barbless_domain::grant::{INSTANCE_LABEL, Permission, Scope};
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::release::rename::is_writable;
-use barbless_domain::release::{APPLICATION_ANNOTATION, CREATOR_ANNOTATION};
+use barbless_package::grant::policy::{hook_manager, is_hook_manager};
+use barbless_package::grant::{INSTANCE_LABEL, Permission, Scope};
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_release::release::rename::is_writable;
+use barbless_release::release::{APPLICATION_ANNOTATION, CREATOR_ANNOTATION};
 use serde_json::{Value, json};
 
 use crate::application::MANAGER;

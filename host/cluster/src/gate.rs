@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use barbless_domain::reason::Code;
+use barbless_package::reason::Code;
 use http::{HeaderValue, Method, Request, Response, StatusCode};
 use kube::client::Body;
 use serde_json::json;

@@ -1,6 +1,6 @@
 //! Finds the Secrets that hooks have written. No record lists them.
 
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
 use serde_json::Value;
 
 use crate::former_marks::is_written_by_hooks;

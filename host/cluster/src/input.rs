@@ -4,11 +4,11 @@
 //! is down or busy never sees it. Before that, it removes the owner reference from every dependent. Each Application
 //! therefore has one dependent, an empty ControllerRevision, whose missing owner reference is the lasting evidence.
 
-use barbless_domain::application::{ApplicationInput, OtherOwner, Retention, UnclaimedRelease};
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::patch_collector::Propagation;
-use barbless_domain::pipeline::DeletionStep;
-use barbless_domain::update::{UpdateSpec, UpdateStatus};
+use barbless_lifecycle::pipeline::DeletionStep;
+use barbless_lifecycle::update::{UpdateSpec, UpdateStatus};
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::patch_collector::Propagation;
+use barbless_release::application::{ApplicationInput, OtherOwner, Retention, UnclaimedRelease};
 use k8s_openapi::jiff::Timestamp;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -55,7 +55,7 @@ impl Cluster {
     /// If the API server refuses or does not answer.
     pub async fn last_editor(&self, id: &ApplicationId) -> Result<Option<String>, Error> {
         let application = self.host().get(&reference(id)).await?;
-        Ok(application.and_then(|it| barbless_domain::release::cause::last_editor(&it, MANAGER)))
+        Ok(application.and_then(|it| barbless_release::release::cause::last_editor(&it, MANAGER)))
     }
 
     /// Why the release of an Application that is being deleted stays, if it does.

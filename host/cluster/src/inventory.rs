@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use barbless_domain::event::Failure;
-use barbless_domain::grant::{INSTANCE_LABEL, Scope};
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::patch_collector::Propagation;
-use barbless_domain::reason::Code;
-use barbless_domain::release::outlives_uninstall;
-use barbless_domain::release::prune_protection::PruneProtection;
-use barbless_domain::release::volumes::is_stateful_set;
-use barbless_domain::release::{Directives, InventoryItem, ReleaseStatus};
+use barbless_package::failure::Failure;
+use barbless_package::grant::{INSTANCE_LABEL, Scope};
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::patch_collector::Propagation;
+use barbless_package::reason::Code;
+use barbless_release::release::outlives_uninstall;
+use barbless_release::release::prune_protection::PruneProtection;
+use barbless_release::release::volumes::is_stateful_set;
+use barbless_release::release::{Directives, InventoryItem, ReleaseStatus};
 use futures::{FutureExt as _, StreamExt, TryStreamExt};
 use serde_json::Value;
 
@@ -437,7 +437,7 @@ impl Cluster {
         for object in objects {
             let Ok(target) = ObjectRef::of(&object) else { continue };
             if metadata(&object, "deletionTimestamp").is_some()
-                || barbless_domain::grant::other_owner(application, &object).is_some()
+                || barbless_package::grant::other_owner(application, &object).is_some()
             {
                 continue;
             }

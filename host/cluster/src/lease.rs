@@ -1,11 +1,11 @@
 //! The Lease of an election. Each write names the version that was read, so of two who write one fails.
-//! [`barbless_domain::election`] says when to write.
+//! [`barbless_package::replicas::election`] says when to write.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use barbless_domain::election::Found;
-use barbless_domain::identity::{Gvk, ObjectRef};
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::replicas::election::Found;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 

@@ -1,6 +1,6 @@
 //! Talks to the Kubernetes API.
 //!
-//! It performs what `barbless-domain` decided: a hook's operation, a release plan, a watch, the removal of an
+//! It performs what the pure crates decided: a hook's operation, a release plan, a watch, the removal of an
 //! application. It does not choose the next step of a lifecycle. Objects are `serde_json::Value`; no type of kube is in a
 //! signature here except the client that a [`Cluster`] is made of and the `ApiResource` of a resolved kind.
 #![forbid(unsafe_code)]
@@ -8,7 +8,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use barbless_domain::identity::Gvk;
+use barbless_package::identity::Gvk;
 
 mod application;
 mod approval;
@@ -64,7 +64,7 @@ pub use approval::{ApprovalChange, approval_object, attachment_approval_object};
 #[doc(inline)]
 pub use barbless_api::crd;
 #[doc(inline)]
-pub use barbless_domain::release::forecast::{Foreseen, PlannedChange, Role, SettledField};
+pub use barbless_release::release::forecast::{Foreseen, PlannedChange, Role, SettledField};
 pub use bounded_list::ListBound;
 pub use capabilities::Capabilities;
 pub use crd::{Application, ApplicationSpec, ApplicationStatus, FINALIZER, crds};

@@ -14,9 +14,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::json::{DocumentBudget, memory_of};
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::json::{DocumentBudget, memory_of};
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, StreamExt, TryStreamExt};
 use serde_json::Value;

@@ -1,9 +1,9 @@
 //! Modules and ModuleConfigs. The status of a Module is written like that of an Application.
 
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::event::{Failure, Recorded};
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::patch_collector::Propagation;
+use barbless_lifecycle::event::{Failure, Recorded};
+use barbless_package::identity::ObjectRef;
+use barbless_package::patch_collector::Propagation;
+use barbless_release::application::ApplicationInput;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
@@ -125,7 +125,7 @@ impl Cluster {
         why: &Failure,
         pending: Option<crd::PendingDeletion>,
     ) -> Result<(), Error> {
-        let status = barbless_domain::status::refused(module.generation(), why);
+        let status = barbless_lifecycle::status::refused(module.generation(), why);
         self.refuse(&reference(MODULE, &module.name), &status, pending, jiff::Timestamp::now()).await.map(drop)
     }
 

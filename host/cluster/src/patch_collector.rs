@@ -7,13 +7,13 @@
 
 use std::fmt;
 
-use barbless_domain::event::Failure;
-use barbless_domain::grant::{Denial, Scope};
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::limits::OBJECT_MEMORY_BYTES;
-use barbless_domain::patch_collector::precheck::EarlierOperations;
-use barbless_domain::patch_collector::{Action, Operation, OperationResult, Propagation, Subresource, managers};
-use barbless_domain::reason::Code;
+use barbless_package::failure::Failure;
+use barbless_package::grant::{Denial, Scope};
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_package::limits::OBJECT_MEMORY_BYTES;
+use barbless_package::patch_collector::precheck::EarlierOperations;
+use barbless_package::patch_collector::{Action, Operation, OperationResult, Propagation, Subresource, managers};
+use barbless_package::reason::Code;
 use futures::future::BoxFuture;
 use serde_json::{Map, Value};
 

@@ -1,9 +1,9 @@
-//! Reads what [`barbless_domain::grant::policy`] needs: the live objects that a write reaches, and stored exemptions.
+//! Reads what [`barbless_package::grant::policy`] needs: the live objects that a write reaches, and stored exemptions.
 
 use std::collections::BTreeMap;
 
-use barbless_domain::grant::policy::{Answer, Exemptions, Need, Query, Review};
-use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_package::grant::policy::{Answer, Exemptions, Need, Query, Review};
+use barbless_package::identity::{ApplicationId, ObjectRef};
 
 use crate::error::Error;
 use crate::limits::{PAGE, PAGES_MAX};

@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use barbless_domain::attachment::selector::parse_selector;
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::json::SelectorMatch;
-use barbless_domain::patch_collector::{Action, Operation, OperationResult, Subresource};
+use barbless_package::attachment::selector::parse_selector;
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::json::SelectorMatch;
+use barbless_package::patch_collector::{Action, Operation, OperationResult, Subresource};
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use serde_json::Value;

@@ -6,19 +6,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use barbless_domain::identity::Gvk;
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::patch_collector::OperationResult;
-use barbless_domain::reason::Code;
-use barbless_domain::release::changes_nothing;
-use barbless_domain::release::conflict::{self, Rule, Settled, Settlement, settle};
-use barbless_domain::release::forecast::{Foreseen, PlannedChange, Role, SettledField};
-use barbless_domain::release::prune_protection::PruneProtection;
-use barbless_domain::release::rejection::{self, Cause, Rejection};
-use barbless_domain::release::spec::is_create_only;
-use barbless_domain::release::string_data::with_edited_keys_as_data;
-use barbless_domain::release::volumes::is_stateful_set;
-use barbless_domain::release::{
+use barbless_package::identity::Gvk;
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_package::patch_collector::OperationResult;
+use barbless_package::reason::Code;
+use barbless_release::release::changes_nothing;
+use barbless_release::release::conflict::{self, Rule, Settled, Settlement, settle};
+use barbless_release::release::forecast::{Foreseen, PlannedChange, Role, SettledField};
+use barbless_release::release::prune_protection::PruneProtection;
+use barbless_release::release::rejection::{self, Cause, Rejection};
+use barbless_release::release::spec::is_create_only;
+use barbless_release::release::string_data::with_edited_keys_as_data;
+use barbless_release::release::volumes::is_stateful_set;
+use barbless_release::release::{
     DeletePolicy, Directives, HelmHook, HookEvent, Plan, ReleaseObject, ResourcePolicy, check_definition, defined_by,
     is_kept, is_permanent, maintenance, stale, without_foreign_conversion,
 };

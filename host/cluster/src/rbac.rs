@@ -5,10 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use barbless_domain::event::Failure;
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::rbac::{self, Installer, Need, Occasion, Permission};
-use barbless_domain::release::Plan;
+use barbless_package::failure::Failure;
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_release::rbac::{self, Installer, Need, Occasion, Permission};
+use barbless_release::release::Plan;
 use futures::future::join_all;
 use serde::Deserialize as _;
 use serde_json::{Value, json};

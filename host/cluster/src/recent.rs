@@ -7,8 +7,8 @@ use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::json::text_length;
+use barbless_package::identity::ObjectRef;
+use barbless_package::json::text_length;
 use serde_json::{Value, json};
 
 const OBJECTS_MAX: usize = 256;

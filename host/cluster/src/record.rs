@@ -3,21 +3,21 @@
 //! A record is a Secret `sh.helm.release.v1.<name>.v<revision>` in the namespace of the application. Its payload is
 //! base64 of gzip of JSON, under the base64 of the Secret itself. The files of the chart are not in it: they are what
 //! breaks the limit of 1 MiB elsewhere, and the package has them. What follows from a history is decided in
-//! [`barbless_domain::release::history`]; here it is read and written.
+//! [`barbless_release::release::history`]; here it is read and written.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use barbless_domain::grant::Scope;
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::reason::Code;
-use barbless_domain::release::history::{self, Action, Owner, Refusal, Revision, RevisionObjects};
-use barbless_domain::release::revisions::StoredRevision;
-use barbless_domain::release::{
+use barbless_package::grant::Scope;
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::reason::Code;
+use barbless_package::values::Patches;
+use barbless_release::release::history::{self, Action, Owner, Refusal, Revision, RevisionObjects};
+use barbless_release::release::revisions::StoredRevision;
+use barbless_release::release::{
     HelmHook, HookEvent, InventoryItem, MAINTENANCE_LABEL, Plan, ReleaseIdentity, ReleaseObject, ReleaseStatus,
     Rendered, defined_by, sort_hooks,
 };
-use barbless_domain::values::Patches;
 use jiff::Timestamp;
 use serde_json::{Map, Value};
 
@@ -174,7 +174,7 @@ impl Record {
         codec::decode(
             application,
             holder,
-            &mut barbless_domain::json::DocumentBudget::new(crate::limits::RECORD_MEMORY_BYTES),
+            &mut barbless_package::json::DocumentBudget::new(crate::limits::RECORD_MEMORY_BYTES),
         )
     }
 
@@ -213,7 +213,7 @@ impl Record {
         newest_first.filter(|item| seen.insert(identity(&item.target))).collect()
     }
 
-    /// Group and kind of the custom resources that it defines, for [`barbless_domain::release::plan_removal`].
+    /// Group and kind of the custom resources that it defines, for [`barbless_release::release::plan_removal`].
     #[must_use]
     pub fn defined(&self) -> BTreeSet<(String, String)> {
         defined_by(self.objects.iter().map(|it| &it.object))

@@ -1,6 +1,6 @@
 //! Performs a release plan, whatever it does: ownership first, then each step as soon as those before it have ended.
 //!
-//! Order, contents and hooks are decided in `barbless_domain::release`, and `Execution` says what may begin and what a
+//! Order, contents and hooks are decided in `barbless_release::release`, and `Execution` says what may begin and what a
 //! failure means. Readiness is asked of a function that the caller gives; it is asked when an object changes, never by
 //! polling.
 
@@ -9,12 +9,12 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_domain::grant::Scope;
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::reason::Code;
-use barbless_domain::release::conflict::Rule;
-use barbless_domain::release::tracking::Tracking;
-use barbless_domain::release::{HookEvent, Outcome, Plan, Readiness, StepId, UnsafeDefinition};
+use barbless_package::grant::Scope;
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_package::reason::Code;
+use barbless_release::release::conflict::Rule;
+use barbless_release::release::tracking::Tracking;
+use barbless_release::release::{HookEvent, Outcome, Plan, Readiness, StepId, UnsafeDefinition};
 use serde_json::Value;
 use tokio::sync::{OnceCell, mpsc, oneshot, watch};
 use tokio::time::Instant;
@@ -62,7 +62,7 @@ pub use pods::PodTrouble;
 pub(crate) use protect::protection_patch;
 pub use writer::{ApplyPolicy, ReleaseWriter};
 
-use barbless_domain::release::forecast;
+use barbless_release::release::forecast;
 use deploy::ReleaseRecorder;
 use waiter::{Ask, Goal};
 use writer::ReleaseOperation;
@@ -91,7 +91,7 @@ pub struct ReleaseOptions {
     /// Told what happens. What does not fit is dropped: the result has everything that matters.
     pub progress: mpsc::Sender<Progress>,
     /// Told how far the plan is: when it begins, from then on at most once in
-    /// [`barbless_domain::limits::TRACKING_INTERVAL`], and at the end,
+    /// [`barbless_package::limits::TRACKING_INTERVAL`], and at the end,
     /// however it ends. Nothing is made for it when nobody listens.
     pub tracking: watch::Sender<Tracking>,
 }

@@ -5,11 +5,11 @@
 
 use std::collections::BTreeSet;
 
-use barbless_domain::external::Selectors;
-use barbless_domain::grant::Scope;
-use barbless_domain::grant::bad_name;
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::patch_collector::Propagation;
+use barbless_package::grant::Scope;
+use barbless_package::grant::bad_name;
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::patch_collector::Propagation;
+use barbless_package::run::external::Selectors;
 use kube::api::{
     DeleteParams, GetParams, ListParams, Patch, PatchParams, PostParams, Preconditions, PropagationPolicy,
 };

@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_domain::application::{ApplicationInput, status};
-use barbless_domain::depends_on::{ApplicationRef, DependencyNode};
-use barbless_domain::event::Recorded;
-use barbless_domain::gitops;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::json::budget::has_unreadable_part;
-use barbless_domain::json::{DocumentBudget, memory_of};
-use barbless_domain::limits::OBJECT_MEMORY_BYTES;
-use barbless_domain::pipeline::DeletionStep;
-use barbless_domain::reason::Code;
+use barbless_lifecycle::event::Recorded;
+use barbless_lifecycle::pipeline::DeletionStep;
+use barbless_package::identity::ApplicationId;
+use barbless_package::json::budget::has_unreadable_part;
+use barbless_package::json::{DocumentBudget, memory_of};
+use barbless_package::limits::OBJECT_MEMORY_BYTES;
+use barbless_package::manifest::gitops;
+use barbless_package::reason::Code;
+use barbless_release::application::{ApplicationInput, status};
+use barbless_release::depends_on::{ApplicationRef, DependencyNode};
 use serde::Deserialize as _;
 use serde_json::Value;
 

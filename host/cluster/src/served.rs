@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use barbless_domain::grant::Scope;
-use barbless_domain::identity::{Gvk, ObjectRef};
+use barbless_package::grant::Scope;
+use barbless_package::identity::{Gvk, ObjectRef};
 use futures::{StreamExt, TryStreamExt};
 use serde_json::{Value, json};
 

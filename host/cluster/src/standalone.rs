@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use barbless_domain::identity::ApplicationId;
+use barbless_package::identity::ApplicationId;
 use serde_json::Value;
 
 use crate::application::{ApplicationBinding, reference};

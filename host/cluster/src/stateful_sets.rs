@@ -1,8 +1,8 @@
 //! Finds the StatefulSets behind PVCs, which carry no mark of their release themselves.
 
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::release::claims::has_ordinal;
-use barbless_domain::release::data_loss::claim_ordinal;
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_release::release::claims::has_ordinal;
+use barbless_release::release::data_loss::claim_ordinal;
 use serde_json::Value;
 
 use crate::{Cluster, Error};

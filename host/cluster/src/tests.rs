@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_devcluster::{Config, DevCluster};
-use barbless_domain::grant::Scope;
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::patch_collector::managers::HookManagers;
-use barbless_domain::patch_collector::{Action, Operation, OperationResult, Propagation};
-use barbless_domain::release::{
+use barbless_package::grant::Scope;
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::patch_collector::managers::HookManagers;
+use barbless_package::patch_collector::{Action, Operation, OperationResult, Propagation};
+use barbless_release::release::{
     HelmHook, HookEvent, InventoryItem, Plan, PlanInput, Readiness, ReleaseAction, RemovalInput, Rendered, defined_by,
     plan, plan_removal,
 };

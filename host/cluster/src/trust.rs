@@ -1,9 +1,9 @@
 //! Where the operator's certificates are kept, and where clients learn to trust them.
 
-use barbless_domain::hook::LabelSelector;
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::webhook::WebhookKind;
-use barbless_domain::webhook::registration::{Endpoint, OPERATOR_LABEL};
+use barbless_package::hook::LabelSelector;
+use barbless_package::hook::webhook::WebhookKind;
+use barbless_package::hook::webhook::registration::{Endpoint, OPERATOR_LABEL};
+use barbless_package::identity::{Gvk, ObjectRef};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use futures::{Stream, StreamExt as _};

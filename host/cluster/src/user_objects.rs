@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::patch_collector::Propagation;
+use barbless_package::identity::ObjectRef;
+use barbless_package::patch_collector::Propagation;
 use serde_json::{Value, json};
 
 use crate::application::USER_MANAGER;

@@ -9,9 +9,9 @@
 
 use std::sync::Arc;
 
-use barbless_domain::hook::{FieldRequirement, LabelOperator, LabelSelector};
-use barbless_domain::identity::Gvk;
-use barbless_domain::json::memory_of;
+use barbless_package::hook::{FieldRequirement, LabelOperator, LabelSelector};
+use barbless_package::identity::Gvk;
+use barbless_package::json::memory_of;
 use futures::Stream;
 use serde_json::Value;
 

@@ -1,10 +1,10 @@
-//! Writes what registers the webhooks of modules; [`barbless_domain::webhook::registration`] says what that is.
+//! Writes what registers the webhooks of modules; [`barbless_package::hook::webhook::registration`] says what that is.
 
-use barbless_domain::grant::Scope;
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::patch_collector::Propagation;
-use barbless_domain::webhook::WebhookKind;
-use barbless_domain::webhook::registration::{Endpoint, OPERATOR_LABEL, unlabel};
+use barbless_package::grant::Scope;
+use barbless_package::hook::webhook::WebhookKind;
+use barbless_package::hook::webhook::registration::{Endpoint, OPERATOR_LABEL, unlabel};
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::patch_collector::Propagation;
 use serde_json::Value;
 
 use crate::discovery::kinds_of;

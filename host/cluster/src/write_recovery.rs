@@ -5,7 +5,7 @@
 //! names the version that it replaces, so if it was carried out, it made the first state after that version: the history of
 //! the object tells, whatever others did since.
 
-use barbless_domain::patch_collector::Subresource;
+use barbless_package::patch_collector::Subresource;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use futures::StreamExt as _;

@@ -13,11 +13,11 @@ use std::fs;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
-use barbless_domain::deckhouse::ignored::IGNORED_HOOKS;
-use barbless_domain::declaration::v1;
-use barbless_domain::event::Failure;
-use barbless_domain::package::PackageSource;
-use barbless_domain::reason::Code;
+use barbless_package::failure::Failure;
+use barbless_package::hook::declaration::v1;
+use barbless_package::package::PackageSource;
+use barbless_package::package::deckhouse::ignored::IGNORED_HOOKS;
+use barbless_package::reason::Code;
 use futures::future::BoxFuture;
 use serde_json::Value;
 
@@ -62,7 +62,7 @@ impl Bundles for Folder {
 /// The most bytes that the file at this path of a package can have.
 #[must_use]
 pub fn file_limit(path: &str) -> u64 {
-    if path.ends_with(".wasm") { barbless_domain::limits::COMPONENT_BYTES } else { FILE_BYTES }
+    if path.ends_with(".wasm") { barbless_package::limits::COMPONENT_BYTES } else { FILE_BYTES }
 }
 
 /// Whether a path belongs to a bundle: sources of hooks, test cases, hidden files and what compilers leave do not.
@@ -111,7 +111,7 @@ pub fn without_ignored(source: &PackageSource) -> Result<PackageSource, Report> 
         source.get(".helmignore").unwrap_or_default(),
     ));
     let rules = rules.map_err(|why| Report::new(Code::BadIgnoreFile.as_str(), why).at(".helmignore"))?;
-    let is_read = |path: &str| match source.get(barbless_domain::package::MODULE_MANIFEST) {
+    let is_read = |path: &str| match source.get(barbless_package::package::MODULE_MANIFEST) {
         Some(_) => checkout::is_read_by_host(path),
         None => path.split('/').next().is_some_and(|first| READ_BY_HOST.contains(&first)),
     };

@@ -3,7 +3,7 @@
 //! Fields may be added, but never removed or renamed. Every field has a default, so a command can read the response of an
 //! older operator. `host/web/src/api/documents.ts` is generated from [`schemas`].
 
-use barbless_domain::reason::Code;
+use barbless_package::reason::Code;
 use schemars::generate::SchemaSettings;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use barbless_domain::reason::Code;
+use barbless_package::reason::Code;
 
 use crate::report::{Exit, Report};
 
@@ -13,7 +13,7 @@ use crate::report::{Exit, Report};
 pub fn read_document(path: &Path) -> Result<serde_json::Value, Report> {
     let (place, text) = (path.display().to_string(), read_text(path)?);
     barbless_yaml::from_str(&text, barbless_yaml::kubectl_options()).map_err(|error| Report {
-        hint: barbless_domain::package::document::unicode_space(&text),
+        hint: barbless_package::package::document::unicode_space(&text),
         ..Report::new(Code::BadYaml.as_str(), describe(&error)).at(place)
     })
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use barbless_domain::limits::LimitOverrides;
+use barbless_package::limits::LimitOverrides;
 
 // No doc comment: clap would make it the description of the commands that include this.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]

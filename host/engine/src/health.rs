@@ -10,9 +10,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_domain::health::{ApplicationHealth, ResourceHealth};
-use barbless_domain::release::InventoryItem;
 use barbless_health::{Compatibility, Member, aggregate};
+use barbless_lifecycle::health::{ApplicationHealth, ResourceHealth};
+use barbless_release::release::InventoryItem;
 use serde_json::Value;
 
 pub use args::HealthChecks;

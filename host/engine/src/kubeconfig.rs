@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use axum::http::{HeaderValue, Uri, header};
-use barbless_domain::reason::Code;
+use barbless_package::reason::Code;
 use kube::config::{AuthInfo, Cluster, ExecAuthCluster};
 use rustls::pki_types::ServerName;
 

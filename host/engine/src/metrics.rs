@@ -1,6 +1,6 @@
 //! Measurements for Prometheus: `/metrics` has what the host measures, `/metrics/hooks` what hooks measure.
 //!
-//! What is counted, and how long a series lives, is decided in [`barbless_domain::metrics`]. What can be read off the
+//! What is counted, and how long a series lives, is decided in [`barbless_package::run::metrics`]. What can be read off the
 //! state of an application (lengths of queues, its state) is read when somebody asks.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,9 +13,9 @@ use axum::Router;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use barbless_domain::converge::Scheduler;
-use barbless_domain::metrics::{Metrics as Measured, Shown, Value};
-use barbless_domain::run::{MetricKind, RunRecord};
+use barbless_lifecycle::converge::Scheduler;
+use barbless_package::run::metrics::{Metrics as Measured, Shown, Value};
+use barbless_package::run::{MetricKind, RunRecord};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelSet, LabelSetEncoder, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;

@@ -1,7 +1,7 @@
 //! The async runtime, signals and blocking work.
 
-use barbless_domain::event::Failure;
-use barbless_domain::reason::Code;
+use barbless_package::failure::Failure;
+use barbless_package::reason::Code;
 
 use crate::report::Report;
 

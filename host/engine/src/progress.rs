@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use barbless_domain::event::Failure;
-use barbless_domain::hook::Trigger;
-use barbless_domain::run::RunRecord;
-use barbless_domain::status::Status;
+use barbless_lifecycle::status::Status;
+use barbless_package::failure::Failure;
+use barbless_package::hook::Trigger;
+use barbless_package::run::RunRecord;
 use serde::Serialize;
 use tokio::sync::broadcast;
 

@@ -6,16 +6,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use barbless_domain::event::{Answer, Event, Failure};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::package::Package;
-use barbless_domain::sensitive::marked_paths;
+use barbless_lifecycle::event::{Answer, Event, Failure};
+use barbless_package::identity::ApplicationId;
+use barbless_package::package::Package;
+use barbless_package::values::sensitive::marked_paths;
 use serde_json::Value;
 
 use crate::progress::Notice;
 use secrets::Secrets;
 
-pub(crate) use barbless_domain::sensitive::REDACTED;
+pub(crate) use barbless_package::values::sensitive::REDACTED;
 
 mod escapes;
 pub(crate) mod hook_values;

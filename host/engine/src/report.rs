@@ -3,11 +3,11 @@
 use std::fmt;
 use std::process::ExitCode;
 
-use barbless_domain::event::Failure;
-use barbless_domain::package::Problem;
-use barbless_domain::reason::{Code, ExitClass};
+use barbless_package::failure::Failure;
+use barbless_package::package::Problem;
+use barbless_package::reason::{Code, ExitClass};
 
-pub use barbless_domain::error::chain;
+pub use barbless_package::error::chain;
 
 /// The hint for a 401 of the API server.
 pub const LOG_IN_HINT: &str = "the credentials are missing, wrong or expired: log in again, or check the context";

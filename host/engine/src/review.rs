@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use barbless_cluster::Record;
-use barbless_domain::attachment::Resolved;
-use barbless_domain::grant::Permission;
-use barbless_domain::grant::difference::describe;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
-use barbless_domain::release::access_changes::{attachment_changes, new_permissions};
-use barbless_domain::release::scope::GuardedWrite;
-use barbless_domain::release::scope::ObjectChanges;
+use barbless_package::attachment::Resolved;
+use barbless_package::grant::Permission;
+use barbless_package::grant::difference::describe;
+use barbless_package::identity::ApplicationId;
+use barbless_package::reason::Code;
+use barbless_release::release::access_changes::{attachment_changes, new_permissions};
+use barbless_release::release::scope::GuardedWrite;
+use barbless_release::release::scope::ObjectChanges;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -31,7 +31,6 @@ pub use steps::{Stage, StepPart, short};
 /// Everything in it may be shown.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Review {
     /// The hooks, the steps and the objects.
     #[serde(flatten)]

@@ -12,11 +12,11 @@ use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use barbless_domain::error::is_out_of_space;
-use barbless_domain::external::Exchange;
-use barbless_domain::limits::{LimitOverrides, RECORD_DOCUMENTS_BYTES};
-use barbless_domain::package::Package;
-use barbless_domain::run::{RunInput, RunRecord, SnapshotState};
+use barbless_package::error::is_out_of_space;
+use barbless_package::limits::{LimitOverrides, RECORD_DOCUMENTS_BYTES};
+use barbless_package::package::Package;
+use barbless_package::run::external::Exchange;
+use barbless_package::run::{RunInput, RunRecord, SnapshotState};
 use serde::Serialize;
 
 use disk::{Disk, Job, NewRecord};

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use barbless_domain::reason::Code;
+use barbless_package::reason::Code;
 use barbless_sandbox::share::Resources;
 use barbless_sandbox::{Compiler, Config, Sandbox, SandboxError};
 use tower::ServiceBuilder;

@@ -4,8 +4,8 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::pipeline::App;
+use barbless_lifecycle::pipeline::App;
+use barbless_package::identity::ApplicationId;
 use tokio::sync::watch;
 
 /// The state of an application, and word of each change. A clone is cheap and shows the same.
@@ -101,10 +101,10 @@ impl Slot {
 
 #[cfg(test)]
 mod tests {
-    use barbless_domain::application::ApplicationInput;
-    use barbless_domain::event::Event;
-    use barbless_domain::pipeline;
-    use barbless_domain::queue::Time;
+    use barbless_lifecycle::event::Event;
+    use barbless_lifecycle::pipeline;
+    use barbless_package::queue::Time;
+    use barbless_release::application::ApplicationInput;
 
     use super::*;
 

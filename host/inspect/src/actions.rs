@@ -1,9 +1,9 @@
 //! The route for the actions of an application.
 
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
 use barbless_engine::documents::ActionRequest;
 use barbless_engine::report::Report;
+use barbless_package::identity::ApplicationId;
+use barbless_package::reason::Code;
 use futures::FutureExt as _;
 use http::Uri;
 use serde_json::Value;

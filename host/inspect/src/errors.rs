@@ -1,8 +1,8 @@
 //! Errors that the inspect API and its clients report alike.
 
-use barbless_domain::reason::Code;
 use barbless_engine::format::spelled;
 use barbless_engine::report::{Exit, LOG_IN_HINT, Report};
+use barbless_package::reason::Code;
 
 use super::query::Scope;
 

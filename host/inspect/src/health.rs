@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, Error};
-use barbless_domain::release::ReleaseObject;
 use barbless_engine::health::{Assessed, Assessor, Component};
 use barbless_health::{Health, Member, Verdict};
+use barbless_release::release::ReleaseObject;
 use futures::StreamExt as _;
 
 /// Objects of one release that are read concurrently.

@@ -2,10 +2,10 @@
 //! need a database migration, neither ever finishes.
 
 use barbless_cluster::Record;
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::tracking::{OperationStatus, OperationType, TrackedOperation, Tracking};
-use barbless_domain::release::{HookEvent, ReleaseStatus};
 use barbless_engine::documents::{CauseLink, Status};
+use barbless_package::identity::ObjectRef;
+use barbless_release::release::tracking::{OperationStatus, OperationType, TrackedOperation, Tracking};
+use barbless_release::release::{HookEvent, ReleaseStatus};
 
 /// The first hook that follows the objects of an unfinished revision.
 #[derive(Debug)]

@@ -3,18 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_cluster::{Cluster, Record};
-use barbless_domain::attachment::draft::edits_of;
-use barbless_domain::event::Failure;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
-use barbless_domain::release::ReleaseObject;
-use barbless_domain::release::access_changes::attachment_changes;
 use barbless_engine::documents::{ObjectChange, Redacted, Revision, RevisionChanges, RollbackPlan, convert};
 use barbless_engine::format::text_of;
 use barbless_engine::reconciler::{Inspection, RollbackPrediction, RollbackRequest};
 use barbless_engine::redaction::revisions::RevisionMask;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::Report;
+use barbless_package::attachment::draft::edits_of;
+use barbless_package::failure::Failure;
+use barbless_package::identity::ApplicationId;
+use barbless_package::reason::Code;
+use barbless_release::release::ReleaseObject;
+use barbless_release::release::access_changes::attachment_changes;
 use serde_json::Value;
 
 use super::errors::refusal;

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use barbless_domain::converge::ModuleView;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
-use barbless_domain::requirement::Platform;
-use barbless_domain::run::{RunRecord, Sum};
 use barbless_engine::documents::{Queue, Redacted, Scheduling};
 use barbless_engine::reconciler::{self, ADDON_OPERATOR, Handle, Inspection};
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::{Exit, Report};
+use barbless_lifecycle::converge::ModuleView;
+use barbless_package::identity::ApplicationId;
+use barbless_package::package::requirement::Platform;
+use barbless_package::reason::Code;
+use barbless_package::run::{RunRecord, Sum};
 use serde::Serialize;
 use serde_json::json;
 

@@ -1,8 +1,8 @@
 //! What is asked, and how questions and errors look on the wire.
 
-use barbless_domain::identity::{ApplicationId, BadName, dns_label};
-use barbless_domain::reason::Code;
 use barbless_engine::report::{Exit, Report};
+use barbless_package::identity::{ApplicationId, BadName, dns_label};
+use barbless_package::reason::Code;
 use http::{StatusCode, Uri};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

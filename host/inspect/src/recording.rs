@@ -1,12 +1,12 @@
 //! The input of a run, for `barbless replay`. It is never redacted, so it needs the verb `reveal`.
 
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
-use barbless_domain::run::{RunRecord, Sum};
 use barbless_engine::documents::Redacted;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::Report;
 use barbless_engine::run_store::{Archive, Recording};
+use barbless_package::identity::ApplicationId;
+use barbless_package::reason::Code;
+use barbless_package::run::{RunRecord, Sum};
 
 use super::query::ANSWER_BYTES;
 use super::replica::Replica;

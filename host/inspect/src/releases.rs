@@ -5,10 +5,10 @@
 use std::collections::BTreeSet;
 
 use barbless_cluster::{Cluster, Error, ListedRelease};
-use barbless_domain::identity::ApplicationId;
 use barbless_engine::documents::Status;
 use barbless_engine::format::text_of;
 use barbless_engine::report::Report;
+use barbless_package::identity::ApplicationId;
 use futures::StreamExt as _;
 use serde_json::Value;
 

@@ -1,7 +1,7 @@
 //! Which replica has the state of an application or module.
 
 use barbless_cluster::{Cluster, Error};
-use barbless_domain::shard::{Shard, count_in};
+use barbless_package::replicas::shard::{Shard, count_in};
 
 use crate::endpoint::LEASE;
 

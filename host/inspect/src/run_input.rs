@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use barbless_domain::external::{Collection, Exchange, Request, Response};
-use barbless_domain::limits::GuestLimits;
-use barbless_domain::run::{RunInput, RunRecord, SnapshotState};
-use barbless_domain::values;
 use barbless_engine::documents::{HookRequest, Run, SnapshotProjection, Usage, ValueDiff};
 use barbless_engine::reconciler::Inspection;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::redaction::sources::SecretSources;
 use barbless_engine::run_store::{Recording, shown};
+use barbless_package::limits::GuestLimits;
+use barbless_package::run::external::{Collection, Exchange, Request, Response};
+use barbless_package::run::{RunInput, RunRecord, SnapshotState};
+use barbless_package::values;
 
 use super::query::Options;
 
@@ -144,7 +144,7 @@ fn request(Exchange { request, response }: &Exchange, secrets: &Secrets) -> Hook
 
 #[cfg(test)]
 mod tests {
-    use barbless_domain::external::HttpRequest;
+    use barbless_package::run::external::HttpRequest;
     use serde_json::json;
 
     use super::*;

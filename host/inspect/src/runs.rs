@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use barbless_domain::patch_collector::OperationResult;
-use barbless_domain::run::{RunEnd, RunRecord};
 use barbless_engine::documents::{LogEntry, Operation, Run, RunHeader, RunSummary, SnapshotSummary, convert};
 use barbless_engine::format::{moment, text_of};
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::run_store::shown;
+use barbless_package::patch_collector::OperationResult;
+use barbless_package::run::{RunEnd, RunRecord};
 
 use super::query::Options;
 
@@ -68,7 +68,7 @@ pub fn details(record: &RunRecord, has_input: Option<bool>, show_secrets: bool) 
     let mut snapshots: BTreeMap<String, SnapshotSummary> = convert(&record.input.snapshots);
     // The digest of a snapshot with a Secret would confirm a guess at its data.
     for digest in snapshots.values_mut().filter_map(|it| it.sha256.as_mut()).filter(|_| !show_secrets) {
-        barbless_domain::sensitive::REDACTED.clone_into(digest);
+        barbless_package::values::sensitive::REDACTED.clone_into(digest);
     }
     Run {
         header: header(record, has_input, &secrets),

@@ -1,14 +1,14 @@
 //! The status of a release that has no Application, from its last record and its live objects.
 
 use barbless_cluster::{Cluster, ListedRelease, Record};
-use barbless_domain::health::ApplicationHealth;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::limits::HEALTH_RESOURCES;
-use barbless_domain::release::ReleaseStatus;
 use barbless_engine::documents::{ApplicationSummary, Status, convert};
 use barbless_engine::health::{Assessor, summarize};
 use barbless_engine::redaction::sources::SecretSources;
 use barbless_health::Verdict;
+use barbless_lifecycle::health::ApplicationHealth;
+use barbless_package::identity::ApplicationId;
+use barbless_package::limits::HEALTH_RESOURCES;
+use barbless_release::release::ReleaseStatus;
 use serde_json::Value;
 
 use crate::{health, history};

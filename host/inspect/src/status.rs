@@ -3,10 +3,6 @@
 use std::time::Duration;
 
 use barbless_cluster::{Cluster, Error, LeaseHolder, MODULE, crd};
-use barbless_domain::application::AnnotationRequests;
-use barbless_domain::approval::APPROVAL_REQUIRED;
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::reason::Code;
 use barbless_engine::documents::{
     ApplicationRow, ApplicationSummary, PendingDeletion, Redacted, Status, Tree, convert,
 };
@@ -14,6 +10,10 @@ use barbless_engine::format::{list, text_of};
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::redaction::sources::SecretSources;
 use barbless_engine::report::Report;
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::reason::Code;
+use barbless_release::application::AnnotationRequests;
+use barbless_release::approval::APPROVAL_REQUIRED;
 use futures::StreamExt as _;
 use jiff::Timestamp;
 use serde::Serialize;

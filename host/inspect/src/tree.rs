@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_cluster::{Cluster, Error, Record};
-use barbless_domain::attachment::draft::Change;
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::json::{DocumentBudget, memory_of};
-use barbless_domain::release::{APPLICATION_ANNOTATION, InventoryItem, ReleaseStatus};
 use barbless_engine::documents::{ContainerProblem, TreeObject, convert};
 use barbless_engine::format::{list, text_of};
 use barbless_health::{Health, Verdict, assess, container_problem};
+use barbless_package::attachment::draft::Change;
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::json::{DocumentBudget, memory_of};
+use barbless_release::release::{APPLICATION_ANNOTATION, InventoryItem, ReleaseStatus};
 use futures::StreamExt as _;
 use serde_json::{Value, json};
 

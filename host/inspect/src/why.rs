@@ -4,12 +4,12 @@
 
 use barbless_cluster::Cluster;
 use barbless_cluster::crd::{Condition, RecentRun};
-use barbless_domain::attachment;
-use barbless_domain::attachment::draft::edits_of;
-use barbless_domain::reason::Code;
 use barbless_engine::documents::{CauseLink, Diagnosis, Status, Suggestion};
 use barbless_engine::format::text_of;
 use barbless_health::Verdict;
+use barbless_package::attachment;
+use barbless_package::attachment::draft::edits_of;
+use barbless_package::reason::Code;
 use jiff::Timestamp;
 
 use super::status::{Credentials, Operator, Reader, deletion_message};
@@ -134,7 +134,7 @@ fn diagnose<'a>(
         application,
         state: status.summary.state.clone(),
         message: status.summary.message.clone().unwrap_or_default(),
-        tip: status.tip.clone().filter(|it| it != barbless_domain::health::INSPECT_TIP).unwrap_or_default(),
+        tip: status.tip.clone().filter(|it| it != barbless_lifecycle::health::INSPECT_TIP).unwrap_or_default(),
         causes: it.causes,
         next: it.next,
         notes: it.notes,
@@ -370,7 +370,7 @@ impl Findings {
                 (_, Some(Code::LoadFromFilesystemFailed)) => {
                     (format!("barbless debug queue dump {application} -o yaml"), "the full error")
                 }
-                _ if barbless_domain::status::is_denial(reason) => {
+                _ if barbless_lifecycle::status::is_denial(reason) => {
                     (format!("barbless debug queue dump {application} -o yaml"), "the full error")
                 }
                 (_, Some(Code::BindingNotSynchronised)) if self.causes.is_empty() => {

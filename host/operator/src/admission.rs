@@ -1,4 +1,4 @@
-//! The validating webhook for Applications and ModuleConfigs. It gathers facts for [`barbless_domain::admission`], asks `check-settings`, and
+//! The validating webhook for Applications and ModuleConfigs. It gathers facts for [`barbless_release::admission`], asks `check-settings`, and
 //! writes nothing, so every replica serves it.
 
 use std::collections::{BTreeSet, VecDeque};
@@ -9,22 +9,22 @@ use axum::extract::{DefaultBodyLimit, State};
 use axum::{Json, Router};
 use barbless_catalog::api_failure;
 use barbless_cluster::User;
-use barbless_domain::admission::{self, Decision, Facts, Review};
-use barbless_domain::catalogue::signature::is_unverified;
-use barbless_domain::catalogue::usage::Kind;
-use barbless_domain::catalogue::{LOCAL, Published, VersionId, metadata};
-use barbless_domain::event::Failure;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::package::{Package, PackageSource};
-use barbless_domain::reason::Code;
-use barbless_domain::requirement::Requirements;
-use barbless_domain::run::Instance;
-use barbless_domain::share::Sharing;
-use barbless_domain::values::SETTINGS;
 use barbless_engine::process::blocking;
 use barbless_engine::reconciler::{Compiled, Loan};
 use barbless_engine::redaction::Redactor;
 use barbless_engine::report::{chain, failure_of, printable};
+use barbless_package::catalogue::signature::is_unverified;
+use barbless_package::catalogue::usage::Kind;
+use barbless_package::catalogue::{LOCAL, Published, VersionId, metadata};
+use barbless_package::failure::Failure;
+use barbless_package::identity::ApplicationId;
+use barbless_package::limits::share::Sharing;
+use barbless_package::package::requirement::Requirements;
+use barbless_package::package::{Package, PackageSource};
+use barbless_package::reason::Code;
+use barbless_package::run::Instance;
+use barbless_package::values::SETTINGS;
+use barbless_release::admission::{self, Decision, Facts, Review};
 use barbless_sandbox::share::Pool;
 use barbless_sandbox::{Sandbox, Verdict, World};
 use futures::FutureExt as _;
@@ -33,7 +33,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
 use crate::shared::Shared;
-use barbless_domain::catalogue::repository::Repository;
+use barbless_package::catalogue::repository::Repository;
 use request::{ALL_NODES, AdmissionReview, Metadata, RawReview, Request};
 
 mod module_configs;

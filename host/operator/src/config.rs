@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use barbless_domain::converge::Policy;
-use barbless_domain::election::Timing;
-use barbless_domain::module::folder::{Files, Folder};
-use barbless_domain::package::PackageSource;
-use barbless_domain::pipeline::Intervals;
-use barbless_domain::queue::Backoff;
-use barbless_domain::reason::Code;
 use barbless_engine::bundle::platform;
 use barbless_engine::health::Assessor;
 use barbless_engine::report::{Report, failure_of};
+use barbless_lifecycle::converge::Policy;
+use barbless_lifecycle::pipeline::Intervals;
+use barbless_package::package::PackageSource;
+use barbless_package::package::module::folder::{Files, Folder};
+use barbless_package::queue::Backoff;
+use barbless_package::reason::Code;
+use barbless_package::replicas::election::Timing;
 
 use crate::modules::{Directory, Modules};
 use crate::server;

@@ -9,12 +9,12 @@ use std::time::Duration;
 
 use barbless_catalog::Catalogue;
 use barbless_cluster::{Cluster, Fence};
-use barbless_domain::reason::Code;
 use barbless_engine::metrics::Metrics;
 use barbless_engine::progress::Notices;
 use barbless_engine::reconciler::{Library, Registrar, Services};
 use barbless_engine::report::Report;
 use barbless_engine::run_store::RunLog;
+use barbless_package::reason::Code;
 use barbless_sandbox::Sandbox;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -159,7 +159,7 @@ impl Operator {
             registrar,
             fence,
             preloaded,
-            shard_count: shards.clamp(1, barbless_domain::shard::SHARDS_MAX),
+            shard_count: shards.clamp(1, barbless_package::replicas::shard::SHARDS_MAX),
             shards: watch::Sender::default(),
             being_signed: watch::Sender::default(),
             approvals: watch::Sender::default(),

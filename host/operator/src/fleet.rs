@@ -8,14 +8,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use barbless_cluster::{MalformedApplication, SeenApplication};
-use barbless_domain::catalogue::LOCAL;
-use barbless_domain::configuration::{Configuration, Trust};
-use barbless_domain::converge::Provided;
-use barbless_domain::depends_on::{self, ApplicationRef, DependencyNode, DependencyStatus};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
-use barbless_domain::requirement::{AbsentModules, Platform, parse_version};
 use barbless_engine::reconciler::Handle;
+use barbless_lifecycle::converge::Provided;
+use barbless_package::catalogue::LOCAL;
+use barbless_package::configuration::{Configuration, Trust};
+use barbless_package::identity::ApplicationId;
+use barbless_package::package::requirement::{AbsentModules, Platform, parse_version};
+use barbless_package::reason::Code;
+use barbless_release::depends_on::{self, ApplicationRef, DependencyNode, DependencyStatus};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 

@@ -9,12 +9,12 @@ use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::get;
 use axum::{Extension, Json, Router};
-use barbless_domain::reason::Code;
 use barbless_engine::documents::Redacted;
 use barbless_engine::report::Report;
 use barbless_inspect::leader;
 use barbless_inspect::query::{self, Query, ROOT, View};
 use barbless_inspect::status::{Credentials, Reader};
+use barbless_package::reason::Code;
 use serde_json::json;
 use tokio::sync::Semaphore;
 

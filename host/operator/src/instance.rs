@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use barbless_cluster::SeenApplication;
-use barbless_domain::catalogue::LOCAL;
-use barbless_domain::configuration::Trust;
-use barbless_domain::requirement::AbsentModules;
-use barbless_domain::settings_from::SourceAccess;
 use barbless_engine::bundle::Bundles;
 use barbless_engine::reconciler::{ApprovalSource, Grants, Instance, OperatorRole, Role};
+use barbless_package::catalogue::LOCAL;
+use barbless_package::configuration::Trust;
+use barbless_package::package::requirement::AbsentModules;
+use barbless_package::values::settings_from::SourceAccess;
 use tokio::sync::watch;
 
 use crate::shared::Shared;

@@ -5,21 +5,21 @@ use std::sync::Arc;
 
 use barbless_catalog::Catalogue;
 use barbless_cluster::{Error, SeenModule};
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::catalogue::VersionId;
-use barbless_domain::configuration::Configuration;
-use barbless_domain::converge::{Found, Input, ModuleId, ModuleInput, Output, Scheduler};
-use barbless_domain::event::{Failure, Recorded};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::package::PackageSource;
-use barbless_domain::pipeline::Intervals;
-use barbless_domain::reason::Code;
-use barbless_domain::release::ReleaseStatus;
-use barbless_domain::requirement::{Platform, parse_version};
 use barbless_engine::bundle::Bundles;
 use barbless_engine::reconciler::{
     self, Grants, Handle, Instance, LoopClock, ModuleRole, Role, ScheduledModule, Services, cluster_failure,
 };
+use barbless_lifecycle::converge::{Found, Input, ModuleId, ModuleInput, Output, Scheduler};
+use barbless_lifecycle::event::{Failure, Recorded};
+use barbless_lifecycle::pipeline::Intervals;
+use barbless_package::catalogue::VersionId;
+use barbless_package::configuration::Configuration;
+use barbless_package::identity::ApplicationId;
+use barbless_package::package::PackageSource;
+use barbless_package::package::requirement::{Platform, parse_version};
+use barbless_package::reason::Code;
+use barbless_release::application::ApplicationInput;
+use barbless_release::release::ReleaseStatus;
 use futures::future::{BoxFuture, join_all, try_join_all};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use tokio::sync::{mpsc, watch};

@@ -7,16 +7,16 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use barbless_cluster::crd::ModuleSpec;
-use barbless_domain::converge::{Graph, ModuleId, Policy, Scheduler};
-use barbless_domain::event::Failure;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::module::origin::Origin;
-use barbless_domain::package::{Package, PackageSource};
-use barbless_domain::reason::Code;
 use barbless_engine::bundle::platform::Folder;
 use barbless_engine::metrics::ModuleQueues;
 use barbless_engine::reconciler::Handle;
 use barbless_engine::report::Report;
+use barbless_lifecycle::converge::{Graph, ModuleId, Policy, Scheduler};
+use barbless_package::failure::Failure;
+use barbless_package::identity::ApplicationId;
+use barbless_package::package::module::origin::Origin;
+use barbless_package::package::{Package, PackageSource};
+use barbless_package::reason::Code;
 use tokio::sync::watch;
 
 /// The modules of an operator.

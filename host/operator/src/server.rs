@@ -7,9 +7,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, TrustStore};
-use barbless_domain::reason::Code;
-use barbless_domain::webhook::registration::{Endpoint, Origin};
 use barbless_engine::report::Report;
+use barbless_package::hook::webhook::registration::{Endpoint, Origin};
+use barbless_package::reason::Code;
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;

@@ -5,10 +5,10 @@ use std::sync::{Arc, OnceLock};
 
 use barbless_catalog::Catalogue;
 use barbless_cluster::{Cluster, Fence};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::release::revocation::PrunedApprovals;
-use barbless_domain::shard::Shard;
 use barbless_engine::reconciler::{AutoGrant, KnownApprovals, PermissionSink, Registrar, Services};
+use barbless_package::identity::ApplicationId;
+use barbless_package::replicas::shard::Shard;
+use barbless_release::release::revocation::PrunedApprovals;
 
 use crate::config::Config;
 use crate::fleet::Fleet;

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use barbless_domain::grant::Interface;
-use barbless_domain::run::RunOutcome;
+use barbless_package::grant::Interface;
+use barbless_package::run::RunOutcome;
 use wasmtime::component::{HasSelf, Linker};
 
 use crate::contract::barbless::hooks::types;

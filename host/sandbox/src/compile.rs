@@ -7,8 +7,8 @@ use std::borrow::Cow;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use barbless_domain::limits::GuestLimits;
-use barbless_domain::share::MemoryBudget;
+use barbless_package::limits::GuestLimits;
+use barbless_package::limits::share::MemoryBudget;
 use sha2::{Digest as _, Sha256};
 use wasmtime::Engine;
 use wasmtime::component::Component;
@@ -78,7 +78,7 @@ struct Job {
 impl ComponentCompiler {
     pub(crate) fn new(engine: Engine, compiler: Compiler, cache: Option<PathBuf>) -> Result<Self, SandboxError> {
         let cache = match cache.map(|path| Cache::open(path, &engine)).transpose() {
-            Err(SandboxError::Cache { path, source, .. }) if barbless_domain::error::is_out_of_space(&source) => {
+            Err(SandboxError::Cache { path, source, .. }) if barbless_package::error::is_out_of_space(&source) => {
                 tracing::warn!(path, error = %source, "the cache folder is full; compiled components are not cached");
                 None
             }
@@ -187,7 +187,7 @@ impl ComponentCompiler {
                 Err(error) => Err(error),
             };
             match loaded {
-                Err(LoadError::Compiler { source }) if barbless_domain::error::is_out_of_space(&source) => {
+                Err(LoadError::Compiler { source }) if barbless_package::error::is_out_of_space(&source) => {
                     tracing::warn!(error = %source, "a compiled component cannot be cached");
                 }
                 result => return result,

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use barbless_domain::grant::{self, Grant, Interface};
-use barbless_domain::hook::HookDeclaration;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::limits::{BINDINGS_PER_HOOK, GuestLimits, HOOKS_PER_PACKAGE, LimitOverrides};
-use barbless_domain::run::LogLine;
+use barbless_package::grant::{self, Grant, Interface};
+use barbless_package::hook::HookDeclaration;
+use barbless_package::identity::ApplicationId;
+use barbless_package::limits::{BINDINGS_PER_HOOK, GuestLimits, HOOKS_PER_PACKAGE, LimitOverrides};
+use barbless_package::run::LogLine;
 use tokio::sync::OnceCell;
 use wasmtime::component::{ComponentExportIndex, ComponentNamedList, Instance, Lift, Linker, Lower};
 use wasmtime::{Store, Strategy};

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use barbless_domain::limits::GuestLimits;
+use barbless_package::limits::GuestLimits;
 
 /// How the sandbox is set up.
 #[derive(Debug, Clone)]

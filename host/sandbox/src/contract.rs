@@ -1,12 +1,12 @@
 //! The contract in types: what the macro of the engine makes of `wit/`, and how it becomes the words of the domain.
 #![allow(unreachable_pub, reason = "the macro writes `pub` for items of a private module")]
 
-use barbless_domain::action::ActionBinding;
-use barbless_domain::declaration::v1::printed::target_kind;
-use barbless_domain::hook as domain;
-use barbless_domain::reason::Code;
-use barbless_domain::run::RunEnd;
-use barbless_domain::webhook::{AdmissionBinding, AdmissionRule, ConversionBinding, WebhookKind};
+use barbless_package::hook as domain;
+use barbless_package::hook::action::ActionBinding;
+use barbless_package::hook::declaration::v1::printed::target_kind;
+use barbless_package::hook::webhook::{AdmissionBinding, AdmissionRule, ConversionBinding, WebhookKind};
+use barbless_package::reason::Code;
+use barbless_package::run::RunEnd;
 use wasmtime::component::{ComponentType, Lift};
 
 use crate::outcome::hook_error;
@@ -157,7 +157,7 @@ pub(crate) type AssessParams = (String,);
 pub(crate) type AssessResults = (Option<WitHealth>,);
 
 /// Makes the context of a run.
-pub(crate) fn context(input: &barbless_domain::run::RunInput) -> wit::Context {
+pub(crate) fn context(input: &barbless_package::run::RunInput) -> wit::Context {
     wit::Context {
         trigger: match &input.trigger {
             domain::Trigger::Lifecycle(domain::Stage::OnStartup) => wit::Trigger::OnStartup,

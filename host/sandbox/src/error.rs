@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use barbless_domain::grant::Denial;
-use barbless_domain::limits::Limit;
-use barbless_domain::reason::Code;
-use barbless_domain::run::{LogLine, RunEnd};
+use barbless_package::grant::Denial;
+use barbless_package::limits::Limit;
+use barbless_package::reason::Code;
+use barbless_package::run::{LogLine, RunEnd};
 
 type Source = Box<dyn std::error::Error + Send + Sync>;
 
@@ -25,7 +25,6 @@ fn or_raise(hint: String, limit: Option<Limit>) -> String {
 
 /// Why there is no sandbox.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum SandboxError {
     /// The engine refuses its settings.
     #[error("the engine cannot be set up")]
@@ -75,7 +74,6 @@ impl SandboxError {
 
 /// Why a component cannot be loaded.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum LoadError {
     /// There are no bytes.
     #[error("the component is empty")]
@@ -292,7 +290,6 @@ impl LoadError {
 
 /// Why a component cannot be linked for an application.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum PrepareError {
     /// It imports an interface that is not granted.
     #[error("the component imports '{import}', which is not granted")]
@@ -332,7 +329,6 @@ impl PrepareError {
 
 /// Why a call other than `run` gave no answer.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
-#[non_exhaustive]
 pub enum CallError {
     /// The component does not export it.
     #[error("the component does not export '{export}'")]

@@ -3,12 +3,12 @@
 use std::pin::Pin;
 use std::sync::LazyLock;
 
-use barbless_domain::external::{
+use barbless_package::json::memory_of;
+use barbless_package::limits::Limit;
+use barbless_package::run::external::{
     CLUSTER_REQUESTS, Exchange, HTTP_REQUESTS, HttpRequest, RECORDED_BYTES, REQUEST_BYTES, Request, Response,
 };
-use barbless_domain::json::memory_of;
-use barbless_domain::limits::Limit;
-use barbless_domain::run::{LogLevel, Sum};
+use barbless_package::run::{LogLevel, Sum};
 use tokio::sync::{mpsc, oneshot};
 
 use self::dispatcher::{Message, Wakeup};
@@ -52,7 +52,7 @@ impl From<Vec<Exchange>> for Recorded {
 impl Responder for Recorded {
     fn respond<'a>(&'a self, request: &'a Request) -> PendingResponse<'a> {
         let mut recorded = self.0.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        Box::pin(std::future::ready(barbless_domain::external::replay(&mut recorded, request)))
+        Box::pin(std::future::ready(barbless_package::run::external::replay(&mut recorded, request)))
     }
 }
 

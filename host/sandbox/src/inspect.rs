@@ -6,9 +6,9 @@
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-use barbless_domain::grant::Interface;
-use barbless_domain::json::DocumentBudget;
-use barbless_domain::limits::{GuestLimits, OBJECT_MEMORY_BYTES};
+use barbless_package::grant::Interface;
+use barbless_package::json::DocumentBudget;
+use barbless_package::limits::{GuestLimits, OBJECT_MEMORY_BYTES};
 use semver::Version;
 use wasmparser::{Chunk, Encoding, Parser, Payload};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use barbless_domain::attachment::script::ScriptOptions;
+use barbless_package::attachment::script::ScriptOptions;
 use serde_json::{Value, json};
 
 use crate::script;

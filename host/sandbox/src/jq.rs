@@ -12,10 +12,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use barbless_domain::limits::{
+use barbless_package::limits::{
     GuestLimits, JQ_APPLIES_PER_INSTANCE, JQ_PROGRAM_BYTES, JQ_WARM_BYTES, JQ_WARM_INSTANCES, JqLimits,
 };
-use barbless_domain::run::{Clock, Panic, RunEnd};
+use barbless_package::run::{Clock, Panic, RunEnd};
 use wasmtime::component::{HasSelf, Linker};
 use wasmtime::{Store, Trap};
 

@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
-use barbless_domain::identity::ApplicationId;
+use barbless_package::identity::ApplicationId;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::share::{Reservation, Share};

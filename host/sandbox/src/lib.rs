@@ -5,7 +5,7 @@
 //! that is dropped afterwards, however the call ended.
 //!
 //! Nothing a guest does is an error of this crate: [`Prepared::run`] always gives a
-//! [`RunOutcome`](barbless_domain::run::RunOutcome). No type of the engine is part of the public interface.
+//! [`RunOutcome`](barbless_package::run::RunOutcome). No type of the engine is part of the public interface.
 #![warn(missing_docs)]
 
 pub mod config;

@@ -1,8 +1,8 @@
 //! From what the engine says to how a call ended. Decided by types, once, here.
 
-use barbless_domain::json::BudgetExceeded;
-use barbless_domain::limits::{GuestLimits, Limit};
-use barbless_domain::run::{Clock, HookError, Panic, RunEnd};
+use barbless_package::json::BudgetExceeded;
+use barbless_package::limits::{GuestLimits, Limit};
+use barbless_package::run::{Clock, HookError, Panic, RunEnd};
 use rustix::io::Errno;
 use wasmtime::{PoolConcurrencyLimitError, Trap, WasmBacktrace};
 

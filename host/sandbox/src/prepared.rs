@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_domain::attachment::declared_name;
-use barbless_domain::external::Exchange;
-use barbless_domain::grant::{Denial, Interface};
-use barbless_domain::hook::Binding;
-use barbless_domain::json::JsonError;
-use barbless_domain::limits::GuestLimits;
-use barbless_domain::run::{Instance, LogLine, RunEnd, RunInput, RunOutcome, Usage};
+use barbless_package::attachment::declared_name;
+use barbless_package::grant::{Denial, Interface};
+use barbless_package::hook::Binding;
+use barbless_package::json::JsonError;
+use barbless_package::limits::GuestLimits;
+use barbless_package::run::external::Exchange;
+use barbless_package::run::{Instance, LogLine, RunEnd, RunInput, RunOutcome, Usage};
 use serde_json::Value;
 use tokio::sync::mpsc;
 use wasmtime::Store;

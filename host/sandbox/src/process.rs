@@ -1,12 +1,12 @@
 //! `process-hooks`: translates between a run and the file formats of addon-operator.
 
-use barbless_domain::declaration::v1::printed;
-use barbless_domain::grant::Interface;
-use barbless_domain::hook::HookDeclaration;
-use barbless_domain::json::DocumentBudget;
-use barbless_domain::limits::HOOKS_PER_PACKAGE;
-use barbless_domain::reason::Code;
-use barbless_domain::run::{RunEnd, RunInput};
+use barbless_package::grant::Interface;
+use barbless_package::hook::HookDeclaration;
+use barbless_package::hook::declaration::v1::printed;
+use barbless_package::json::DocumentBudget;
+use barbless_package::limits::HOOKS_PER_PACKAGE;
+use barbless_package::reason::Code;
+use barbless_package::run::{RunEnd, RunInput};
 use wasmtime::Store;
 use wasmtime::component::{ComponentExportIndex, ComponentType, Instance, Lift, TypedFunc};
 
@@ -97,7 +97,7 @@ pub(crate) async fn run(
     let failed = |code: &str, message| {
         hook_error(HookError { code: code.to_owned(), message, hint: None, retry_after_ms: None })
     };
-    let wanted = barbless_domain::attachment::declared_name(&input.hook);
+    let wanted = barbless_package::attachment::declared_name(&input.hook);
     let index = (0..).zip(component.process_names()).find_map(|(index, name)| (name == wanted).then_some(index));
     let Some((index, hook)) = index.zip(component.hooks().iter().find(|hook| hook.name == wanted)) else {
         return Ok(failed(Code::HookNotFound.as_str(), format!("the component has no hook '{}'", input.hook)));
@@ -115,5 +115,5 @@ pub(crate) async fn run(
 
 /// The key below which a module's hooks see its values. An application's values are the whole document.
 fn values_key(input: &RunInput) -> Option<String> {
-    input.instance.is_module.then(|| barbless_domain::module::values_key(&input.instance.name))
+    input.instance.is_module.then(|| barbless_package::package::module::values_key(&input.instance.name))
 }

@@ -1,4 +1,4 @@
-//! Shares CPU and memory between namespaces. [`barbless_domain::share`] decides; this module waits and wakes.
+//! Shares CPU and memory between namespaces. [`barbless_package::limits::share`] decides; this module waits and wakes.
 //!
 //! A namespace with CPU credit runs on the caller's thread. Other work takes turns by namespace, one time slice each, on at
 //! most one thread per CPU. Guests then leave the async runtime, so that they cannot delay its I/O and timers.
@@ -7,8 +7,8 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
-use barbless_domain::limits::JQ_WARM_INSTANCES;
-use barbless_domain::share::{CpuCredit, MemoryBudget, Sharing};
+use barbless_package::limits::JQ_WARM_INSTANCES;
+use barbless_package::limits::share::{CpuCredit, MemoryBudget, Sharing};
 use tokio::runtime::Runtime;
 
 use crate::config::Config;
@@ -29,7 +29,6 @@ const WAITING_RUNS: u64 = 64;
 
 /// What a sandbox shares out.
 #[derive(Debug, Clone, Copy, Default)]
-#[non_exhaustive]
 pub struct Resources {
     /// The memory of the process.
     pub memory: MemoryBudget,

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use barbless_domain::limits::GuestLimits;
-use barbless_domain::run::{Instance, Panic, RunInput, Usage};
+use barbless_package::limits::GuestLimits;
+use barbless_package::run::{Instance, Panic, RunInput, Usage};
 use rand_chacha::ChaCha20Rng;
 
 use crate::capability::log::Log;
@@ -44,7 +44,7 @@ pub(crate) struct State {
     pub(crate) log: Log,
     pub(crate) panic: Option<Panic>,
     pub(crate) metrics: Metrics,
-    pub(crate) reply: Option<barbless_domain::webhook::Reply>,
+    pub(crate) reply: Option<barbless_package::hook::webhook::Reply>,
     pub(crate) wasi: Option<Box<Wasi>>,
     pub(crate) random: Option<Box<ChaCha20Rng>>,
     pub(crate) requests: Requests,

@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 
-use barbless_domain::run::{Clock, LogLevel, RunEnd};
+use barbless_package::run::{Clock, LogLevel, RunEnd};
 use wasmtime::{FrameInfo, WasmBacktrace};
 
 use crate::capability::log::Log;

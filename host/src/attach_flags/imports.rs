@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use barbless_domain::attachment::{check_size, script};
-use barbless_domain::reason::Code;
 use barbless_engine::files;
 use barbless_engine::report::{Exit, Report};
+use barbless_package::attachment::{check_size, script};
+use barbless_package::reason::Code;
 
 /// The texts by their path relative to the script. `tried` receives each path that was looked at. An import that is not found
 /// is left to the interpreter, since it may be in a comment.

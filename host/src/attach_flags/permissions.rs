@@ -5,13 +5,13 @@ use std::io::Write as _;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
-use barbless_domain::attachment::script;
-use barbless_domain::grant::Permission;
-use barbless_domain::grant::needs::{consolidate, permission_list};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
 use barbless_engine::reconciler::PermissionSink;
 use barbless_engine::report::Report;
+use barbless_package::attachment::script;
+use barbless_package::grant::Permission;
+use barbless_package::grant::needs::{consolidate, permission_list};
+use barbless_package::identity::ApplicationId;
+use barbless_package::reason::Code;
 
 use crate::cli::AttachFlags;
 use crate::output;

@@ -10,7 +10,7 @@ use wit_component::{ComponentEncoder, DecodedWasm};
 use super::BuildError;
 
 /// What the host loads at most, and therefore what is worth building.
-pub(super) const BYTES_MAX: u64 = barbless_domain::limits::COMPONENT_BYTES;
+pub(super) const BYTES_MAX: u64 = barbless_package::limits::COMPONENT_BYTES;
 
 /// The interfaces of the contract begin with it.
 const CONTRACT: &str = "barbless:hooks/";

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fmt, io};
 
-use barbless_domain::reason::Code;
+use barbless_package::reason::Code;
 
 /// Why a package could not be built. What is long (the output of the compiler) is in [`BuildError::detail`].
 #[derive(Debug, thiserror::Error)]

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use barbless_domain::deckhouse::ignored::{GO_COMPONENT, PYTHON_COMPONENT};
+use barbless_package::package::deckhouse::ignored::{GO_COMPONENT, PYTHON_COMPONENT};
 use include_dir::Dir;
 use serde::Deserialize;
 

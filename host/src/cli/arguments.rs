@@ -6,10 +6,10 @@
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
 
-use barbless_domain::identity::dns_label;
-use barbless_domain::reason::Code;
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::setup::context_namespace;
+use barbless_package::identity::dns_label;
+use barbless_package::reason::Code;
 use clap::{Arg, ArgAction, Command, CommandFactory as _};
 
 use super::Cli;

@@ -67,7 +67,6 @@ pub struct Lint {
 
 /// `barbless types`
 #[derive(Debug, clap::Args)]
-#[non_exhaustive]
 pub struct Types {
     /// Folder of the scripts.
     #[arg(default_value = ".")]
@@ -76,7 +75,6 @@ pub struct Types {
 
 /// `barbless post-render`
 #[derive(Debug, clap::Args)]
-#[non_exhaustive]
 #[command(
     mut_arg("attach", |it| it.required(true).help("A JavaScript or TypeScript file, or a YAML file with `patches`, `hooks` and `extensions`")),
     after_help = "The input is a YAML stream, or the ResourceList of a KRM function. No cluster is contacted.\nExample: helm \

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use barbless_cluster::crd::{CrdPolicy, ReleaseSettings};
-use barbless_domain::release::history::KEPT_REVISIONS;
 use barbless_engine::flags::duration;
+use barbless_release::release::history::KEPT_REVISIONS;
 use clap::{Args, ValueEnum};
 
 use super::{AttachFlags, ChartSource, Connection, Plan, ValueFlags};
@@ -15,7 +15,6 @@ pub(super) const WITHOUT_OPERATOR: &str = "Without an operator";
 
 /// `barbless install`
 #[derive(Debug, Args)]
-#[non_exhaustive]
 pub struct Install {
     /// Name of the release, at most 53 characters.
     #[arg(value_name = "[NAMESPACE/]NAME")]
@@ -124,7 +123,6 @@ pub struct Install {
 
 /// The flag that `install`, `upgrade` and `plan` share.
 #[derive(Debug, Clone, Args)]
-#[non_exhaustive]
 pub struct HistoryFlags {
     /// How many revisions to keep; 0 keeps all. Default: 10, or as the Application says.
     #[arg(long, env = "HELM_MAX_HISTORY", value_name = "NUMBER", value_parser = history_max)]
@@ -210,7 +208,6 @@ pub(crate) fn whole_seconds(duration: Duration) -> String {
 
 /// `barbless upgrade`
 #[derive(Debug, Args)]
-#[non_exhaustive]
 pub struct Upgrade {
     /// Install the release if it does not exist.
     #[arg(short, long)]
@@ -235,7 +232,6 @@ pub struct Upgrade {
 
 /// `barbless uninstall`
 #[derive(Debug, Args)]
-#[non_exhaustive]
 pub struct Uninstall {
     /// Name of the release.
     #[arg(value_name = "[NAMESPACE/]NAME")]
@@ -289,7 +285,6 @@ pub struct Uninstall {
 
 /// Format of printed objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-#[non_exhaustive]
 pub enum Manifests {
     /// A YAML stream.
     Yaml,
@@ -299,7 +294,6 @@ pub enum Manifests {
 
 /// What happens to the CRDs in `crds/`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-#[non_exhaustive]
 pub enum Crds {
     /// They are not applied.
     Skip,
@@ -313,7 +307,6 @@ pub enum Crds {
 
 /// A Pod Security level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-#[non_exhaustive]
 pub enum PodSecurityLevel {
     /// No restrictions.
     Privileged,

@@ -8,7 +8,6 @@ use super::{ChartSource, ValueFlags};
 
 /// `barbless permissions`
 #[derive(Debug, Clone, Default, Args)]
-#[non_exhaustive]
 #[command(after_help = "Prints what the package declares, followed by what else its templates, crds/, lookup calls, \
                         bindings and lifecycle hooks need with these settings. No cluster is contacted.")]
 pub struct Permissions {

@@ -11,7 +11,6 @@ use super::{ChartSource, Connection, Output, PodSecurityLevel};
 
 /// Run an action of a release, or list its actions.
 #[derive(Debug, Args)]
-#[non_exhaustive]
 pub struct RunAction {
     /// The release.
     #[arg(value_name = "[NAMESPACE/]NAME")]

@@ -11,7 +11,6 @@ const VALUES: &str = "Value flags";
 // No doc comment: clap would make it the description of the commands that include this.
 // Here `--version` is the chart's, so only `-V` prints that of the program.
 #[derive(Clone, Default, Args)]
-#[non_exhaustive]
 #[command(
     disable_version_flag = true,
     arg = Arg::new("print_version").short('V').action(ArgAction::Version).help("Print the version of Barbless")
@@ -60,7 +59,6 @@ impl fmt::Debug for ChartSource {
 
 // No doc comment, for the same reason. `crate::value_flags` reads the values.
 #[derive(Debug, Clone, Default, Args)]
-#[non_exhaustive]
 pub struct ValueFlags {
     /// Values of a chart, or settings of a package (YAML or JSON files or URLs, `-` for standard input; later ones win).
     #[arg(short = 'f', long = "values", value_name = "FILE", help_heading = VALUES)]
@@ -97,7 +95,6 @@ impl ValueFlags {
 
 // No doc comment, for the same reason. `crate::attach_flags` reads the files.
 #[derive(Debug, Clone, Default, Args)]
-#[non_exhaustive]
 pub struct AttachFlags {
     /// Attach hooks to the chart: a JavaScript, TypeScript or .wasm file, or a YAML file with `patches`, `hooks` and `extensions`
     /// as in an Application. The files together replace the attachments that the release has.

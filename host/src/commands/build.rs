@@ -1,8 +1,8 @@
 //! `barbless build`
 
-use barbless_domain::reason::Code;
 use barbless_engine::bundle::platform;
 use barbless_engine::report::{Exit, Report};
+use barbless_package::reason::Code;
 
 use crate::output::print;
 use crate::{build, local_package};

@@ -6,14 +6,14 @@
 
 use std::path::PathBuf;
 
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
 use barbless_engine::documents::{self, AnnotationChange, Dump, List, Queue as QueueDocument};
 use barbless_engine::format::{list, text_of};
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_engine::run_store::Recording;
 use barbless_inspect::query::Options;
 use barbless_inspect::query::{Query, Scope, View};
+use barbless_package::identity::ApplicationId;
+use barbless_package::reason::Code;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -207,7 +207,7 @@ pub(crate) async fn render(args: &cli::Render, name: &str) -> Result<Exit, Repor
     let mut document = session.ask(&Query { scope, view: View::Render, options }).await?;
     if !args.show_secrets {
         let items = document.get_mut("items").and_then(Value::as_array_mut).into_iter().flatten();
-        items.filter_map(|it| it.get_mut("object")).for_each(barbless_domain::sensitive::prevent_apply);
+        items.filter_map(|it| it.get_mut("object")).for_each(barbless_package::values::sensitive::prevent_apply);
     }
     match args.output {
         None | Some(Listing::Yaml) => {

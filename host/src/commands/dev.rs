@@ -9,18 +9,6 @@ use std::time::{Duration, Instant};
 use barbless_cluster::Cluster;
 use barbless_cluster::crd::ApplicationSpec;
 use barbless_devcluster::{DevCluster, Server};
-use barbless_domain::blocking::blocking_failure;
-use barbless_domain::configuration::Trust;
-use barbless_domain::event::Event;
-use barbless_domain::hook::Trigger;
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::leftovers::Leftovers;
-use barbless_domain::package::Manifest;
-use barbless_domain::patch_collector::OperationResult;
-use barbless_domain::pipeline::App;
-use barbless_domain::reason::Code;
-use barbless_domain::requirement::Platform;
-use barbless_domain::run::{RunEnd, RunRecord};
 use barbless_engine::bundle::Folder;
 use barbless_engine::metrics::Metrics;
 use barbless_engine::process::interrupted;
@@ -29,6 +17,18 @@ use barbless_engine::reconciler::{self, AutoGrant, DevRole, Grants, Handle, Inst
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::run_store::RunLog;
 use barbless_engine::setup;
+use barbless_lifecycle::blocking::blocking_failure;
+use barbless_lifecycle::event::Event;
+use barbless_lifecycle::pipeline::App;
+use barbless_package::configuration::Trust;
+use barbless_package::hook::Trigger;
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_package::package::Manifest;
+use barbless_package::package::requirement::Platform;
+use barbless_package::patch_collector::OperationResult;
+use barbless_package::reason::Code;
+use barbless_package::run::{RunEnd, RunRecord};
+use barbless_release::leftovers::Leftovers;
 use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::sync::watch;
@@ -468,8 +468,8 @@ async fn wait(session: &mut Session, ui: &mut Ui, what: &str, holds: impl Fn(&Ap
 }
 
 /// The component that is being compiled, if any. Every other step waits for it.
-fn compiling(services: &Services) -> Option<barbless_domain::status::Summary> {
-    services.library.loading().map(|component| barbless_domain::status::Summary {
+fn compiling(services: &Services) -> Option<barbless_lifecycle::status::Summary> {
+    services.library.loading().map(|component| barbless_lifecycle::status::Summary {
         state: format!("still compiling {component}"),
         message: String::new(),
         tip: "increase --timeout; the compiled component is cached, so only the first start takes this long".to_owned(),
@@ -477,7 +477,7 @@ fn compiling(services: &Services) -> Option<barbless_domain::status::Summary> {
 }
 
 /// What a user is told who waited for too long.
-fn timed_out(what: &str, timeout: Duration, summary: barbless_domain::status::Summary) -> Report {
+fn timed_out(what: &str, timeout: Duration, summary: barbless_lifecycle::status::Summary) -> Report {
     let mut message = format!("{what} did not finish within {timeout:?}");
     // There need be nothing to say about a state that is fine by itself.
     for part in [&summary.state, &summary.message] {

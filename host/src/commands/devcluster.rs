@@ -1,8 +1,8 @@
 //! `barbless devcluster`: serves the development cluster for kubectl and other clients.
 
-use barbless_domain::reason::Code;
 use barbless_engine::process;
 use barbless_engine::report::{Exit, Report};
+use barbless_package::reason::Code;
 
 use crate::cli::Devcluster;
 use crate::local_cluster::{start_with, write_kubeconfig};

@@ -7,15 +7,15 @@ use std::time::{Duration, Instant};
 
 use barbless_cluster::crd::DeletionPolicy;
 use barbless_cluster::{Cluster, Error, Record, SeenApplication};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::install::{ApplicationWrite, git_warning, settings_secret};
-use barbless_domain::pipeline::DeletionStep;
-use barbless_domain::reason::Code;
-use barbless_domain::release::history;
 use barbless_engine::format::MODULE;
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_inspect::errors::refusal;
 use barbless_inspect::query::bad_name;
+use barbless_lifecycle::install::{ApplicationWrite, git_warning, settings_secret};
+use barbless_lifecycle::pipeline::DeletionStep;
+use barbless_package::identity::ApplicationId;
+use barbless_package::reason::Code;
+use barbless_release::release::history;
 use barbless_template::GeneratedValues;
 use serde_json::json;
 

@@ -3,14 +3,14 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use barbless_domain::grant::Grant;
-use barbless_domain::health::{ApplicationHealth, ResourceHealth};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
 use barbless_engine::health::{Assessed, Assessor, Component, HealthChecks, files, summarize};
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_engine::{bundle, setup};
 use barbless_inspect::health::assess_live;
+use barbless_lifecycle::health::{ApplicationHealth, ResourceHealth};
+use barbless_package::grant::Grant;
+use barbless_package::identity::ApplicationId;
+use barbless_package::reason::Code;
 use barbless_sandbox::{Prepared, World};
 use serde_json::{Value, json};
 

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use barbless_domain::declaration::{ComponentDeclarations, Hook, Hooks, v1};
-use barbless_domain::event::Failure;
-use barbless_domain::grant::Interface;
-use barbless_domain::hook::{Binding, FailurePolicy, HookDeclaration, LabelOperator, LabelSelector};
-use barbless_domain::limits::{GuestLimits, LimitOverrides};
-use barbless_domain::package::PackageSource;
 use barbless_engine::reconciler::Filters;
 use barbless_engine::report::{Exit, Report, printable, with_hint};
 use barbless_engine::{bundle, setup};
+use barbless_package::failure::Failure;
+use barbless_package::grant::Interface;
+use barbless_package::hook::declaration::{ComponentDeclarations, Hook, Hooks, v1};
+use barbless_package::hook::{Binding, FailurePolicy, HookDeclaration, LabelOperator, LabelSelector};
+use barbless_package::limits::{GuestLimits, LimitOverrides};
+use barbless_package::package::PackageSource;
 use barbless_sandbox::World;
 use serde::Serialize;
 use serde_json::Value;
@@ -19,7 +19,7 @@ use crate::cli::Inspect;
 use crate::output;
 
 /// Bytes of a component that is looked at.
-const BYTES: u64 = barbless_domain::limits::COMPONENT_BYTES;
+const BYTES: u64 = barbless_package::limits::COMPONENT_BYTES;
 
 /// What a component is.
 #[derive(Debug, Serialize)]

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use barbless_domain::attachment::AttachmentSpec;
-use barbless_domain::package::Manifest;
-use barbless_domain::reason::Code;
-use barbless_domain::request::TAKE_OVER_FROM;
 use barbless_engine::bundle::platform::read_package;
 use barbless_engine::report::{Exit, Report};
 use barbless_inspect::errors::refusal;
+use barbless_package::attachment::AttachmentSpec;
+use barbless_package::package::Manifest;
+use barbless_package::reason::Code;
+use barbless_package::request::TAKE_OVER_FROM;
 
 use self::application::Draft;
 pub(super) use self::operator_plan::fall_back;

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use barbless_domain::grant::needs::{self, permission_list};
-use barbless_domain::grant::{Grant, Interface};
-use barbless_domain::reason::Code;
 use barbless_engine::reconciler::Grants;
 use barbless_engine::report::{Exit, Report};
+use barbless_package::grant::needs::{self, permission_list};
+use barbless_package::grant::{Grant, Interface};
+use barbless_package::reason::Code;
 
 use super::permissions::needs_beyond;
 use crate::cli::Permissions;

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use barbless_domain::reason::Code;
 use barbless_engine::flags::Limits;
 use barbless_engine::report::{Exit, Report, printable};
+use barbless_package::reason::Code;
 
 use self::commit::Commit;
 use self::live::LiveCluster;

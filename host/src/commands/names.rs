@@ -1,9 +1,9 @@
 //! The Application and the ID that the name of a release stands for.
 
 use barbless_cluster::{SeenApplication, crd};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::install::application_name;
 use barbless_engine::report::Report;
+use barbless_lifecycle::install::application_name;
+use barbless_package::identity::ApplicationId;
 use serde_json::{Value, json};
 
 /// An Application with only the names of a release.

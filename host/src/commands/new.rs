@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use barbless_domain::module::values_key;
-use barbless_domain::package::{MANIFEST, PackageSource};
-use barbless_domain::reason::Code;
 use barbless_engine::bundle;
 use barbless_engine::report::{self, Exit, Report};
+use barbless_package::package::module::values_key;
+use barbless_package::package::{MANIFEST, PackageSource};
+use barbless_package::reason::Code;
 use include_dir::{Dir, DirEntry, include_dir};
 
 use crate::cli::authoring::{Language, New};
@@ -29,7 +29,7 @@ pub(super) fn command(args: &New) -> Result<Exit, Report> {
         return Err(refuse("it already exists").hint("choose another name"));
     }
     let name = args.folder.file_name().and_then(|it| it.to_str()).unwrap_or_default();
-    barbless_domain::identity::dns_label("package name", name).map_err(|error| refuse(&error.to_string()))?;
+    barbless_package::identity::dns_label("package name", name).map_err(|error| refuse(&error.to_string()))?;
     let files = files(args, name)?;
     let manifest = String::from_utf8_lossy(files.get(Path::new(MANIFEST)).map_or(&[], Vec::as_slice));
     PackageSource::new().with(MANIFEST, &manifest).manifest().map_err(|it| Report::from(report::failure_of(&it)))?;

@@ -9,14 +9,14 @@ use barbless_catalog::pull::by_tag;
 use barbless_catalog::push::{self, Bundle};
 use barbless_catalog::registry::{NOT_FOUND, Registry};
 use barbless_catalog::{scan, signature};
-use barbless_domain::catalogue::repository::{Access, Credentials};
-use barbless_domain::catalogue::{LOCAL, VersionId, metadata};
-use barbless_domain::event::Failure;
-use barbless_domain::module::folder::Folder;
-use barbless_domain::package::{Package, PackageSource, PackageType};
-use barbless_domain::reason::Code;
 use barbless_engine::bundle;
 use barbless_engine::report::{Exit, Report, failure_of};
+use barbless_package::catalogue::repository::{Access, Credentials};
+use barbless_package::catalogue::{LOCAL, VersionId, metadata};
+use barbless_package::failure::Failure;
+use barbless_package::package::module::folder::Folder;
+use barbless_package::package::{Package, PackageSource, PackageType};
+use barbless_package::reason::Code;
 use barbless_template::{Files, Input, check_values};
 
 use crate::cli::package::{Command, Login, Pull, Push};
@@ -157,7 +157,7 @@ async fn checked(image: Image, expected: Option<&VersionId>) -> Result<Bundle, F
     let files = image.clone().unpack().await?;
     expected.map_or(Ok(()), |id| metadata::confirm(id, &files))?;
     let package = Package::load(files.clone()).map_err(|problems| failure_of(&problems))?;
-    for warning in barbless_domain::deckhouse::ignored::warnings(&package) {
+    for warning in barbless_package::package::deckhouse::ignored::warnings(&package) {
         tracing::warn!("{warning}");
     }
     let mut id = VersionId::new(None, &package.manifest.name, &package.manifest.version.to_string())?;

@@ -8,18 +8,18 @@ use std::sync::Arc;
 
 use barbless_cluster::Cluster;
 use barbless_devcluster::{Config, DevCluster};
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::attachment::{Attachment, Content};
-use barbless_domain::external::http::requested_hosts;
-use barbless_domain::grant::Interface;
-use barbless_domain::grant::needs;
-use barbless_domain::limits::GuestLimits;
-use barbless_domain::package::document::Document;
-use barbless_domain::package::{Manifest, PackageType};
-use barbless_domain::reason::Code;
 use barbless_engine::reconciler::{AutoGrant, DevRole, Findings, Grants, Instance, Purpose, Role, Services, survey};
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::{bundle, setup};
+use barbless_package::attachment::{Attachment, Content};
+use barbless_package::grant::Interface;
+use barbless_package::grant::needs;
+use barbless_package::limits::GuestLimits;
+use barbless_package::package::document::Document;
+use barbless_package::package::{Manifest, PackageType};
+use barbless_package::reason::Code;
+use barbless_package::run::external::http::requested_hosts;
+use barbless_release::application::ApplicationInput;
 
 use self::module::PlatformObjects;
 use crate::attach_flags::permissions::{PermissionCollector, PermissionsByAttachment};

@@ -4,16 +4,16 @@
 //! in which nothing is secret. For an application in a cluster, `install::plan` finds the release as `upgrade` does.
 
 use barbless_cluster::Cluster;
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::limits::LimitOverrides;
-use barbless_domain::package::PackageType;
-use barbless_domain::queue::Time;
-use barbless_domain::reason::Code;
-use barbless_domain::release::conflict::Rule;
 use barbless_engine::reconciler::{self, Grants, Instance, PlanSubject, Prediction, Services};
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::review::Review;
 use barbless_engine::setup;
+use barbless_package::limits::LimitOverrides;
+use barbless_package::package::PackageType;
+use barbless_package::queue::Time;
+use barbless_package::reason::Code;
+use barbless_release::application::ApplicationInput;
+use barbless_release::release::conflict::Rule;
 use barbless_sandbox::Sandbox;
 use tokio::sync::watch;
 

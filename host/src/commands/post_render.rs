@@ -5,14 +5,14 @@ mod input;
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, harmless};
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::attachment::script::UnknownInput;
-use barbless_domain::release::Rendered;
-use barbless_domain::requirement::Platform;
 use barbless_engine::bundle::extensions::EmptyChart;
 use barbless_engine::reconciler::{AutoGrant, Grants, Instance, PostRenderRole, Purpose, Role, Services, post_render};
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::setup;
+use barbless_package::attachment::script::UnknownInput;
+use barbless_package::package::requirement::Platform;
+use barbless_release::application::ApplicationInput;
+use barbless_release::release::Rendered;
 use serde_json::json;
 use tokio::sync::watch;
 

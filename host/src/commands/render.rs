@@ -8,12 +8,12 @@ mod tests;
 
 use std::path::Path;
 
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::package::{MANIFEST, MODULE_MANIFEST};
-use barbless_domain::reason::Code;
 use barbless_engine::bundle::{chart, platform};
 use barbless_engine::process;
 use barbless_engine::report::{Exit, Report};
+use barbless_package::identity::ApplicationId;
+use barbless_package::package::{MANIFEST, MODULE_MANIFEST};
+use barbless_package::reason::Code;
 use barbless_template as template;
 
 pub(super) use self::attached::with_hooks;

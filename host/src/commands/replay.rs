@@ -7,18 +7,18 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use barbless_domain::attachment::declared_name;
-use barbless_domain::external::Exchange;
-use barbless_domain::grant::{Grant, Interface};
-use barbless_domain::hook::{HookDeclaration, KubernetesBinding};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::limits::LimitOverrides;
-use barbless_domain::reason::Code;
-use barbless_domain::run::{RunEnd, RunInput, RunOutcome, RunRecord};
 use barbless_engine::redaction::secrets::output::{RunOutput, told, told_of_responses};
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::run_store::{Recording, component_digest};
 use barbless_engine::{bundle, setup};
+use barbless_package::attachment::declared_name;
+use barbless_package::grant::{Grant, Interface};
+use barbless_package::hook::{HookDeclaration, KubernetesBinding};
+use barbless_package::identity::ApplicationId;
+use barbless_package::limits::LimitOverrides;
+use barbless_package::reason::Code;
+use barbless_package::run::external::Exchange;
+use barbless_package::run::{RunEnd, RunInput, RunOutcome, RunRecord};
 use barbless_sandbox::{Component, Recorded, Sandbox};
 use serde_json::{Value, json};
 
@@ -31,7 +31,7 @@ mod compared;
 mod text;
 
 /// Bytes of a component that is read from a file; the sandbox has its own bound.
-const COMPONENT_BYTES: u64 = barbless_domain::limits::COMPONENT_BYTES;
+const COMPONENT_BYTES: u64 = barbless_package::limits::COMPONENT_BYTES;
 
 /// Runs the command.
 ///

@@ -6,14 +6,14 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use barbless_domain::reason::Code;
-use barbless_domain::run::RunRecord;
 use barbless_engine::documents::{List, LogEntry, Redacted, Run, RunSummary, parse};
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_engine::run_store::{Archive, RunsError, shown};
 use barbless_engine::{format, process};
 use barbless_inspect::query::Options;
 use barbless_inspect::runs::{details, is_selected, keep_tail, log_entries, some_of, summary};
+use barbless_package::reason::Code;
+use barbless_package::run::RunRecord;
 use serde_json::{Value, json};
 
 use crate::cli::{Listing, Logs, Runs, Selection};
@@ -251,7 +251,7 @@ fn description(run: &Run) -> String {
         None => "",
     };
     line("input", &format!("{}{replay}", header.input_digest));
-    for (binding, snapshot) in run.snapshots.iter().filter(|(name, _)| !barbless_domain::run::stored::is_fact(name)) {
+    for (binding, snapshot) in run.snapshots.iter().filter(|(name, _)| !barbless_package::run::stored::is_fact(name)) {
         let what = match &snapshot.not_synchronised {
             None => format!("{} objects, {} bytes", snapshot.objects.unwrap_or(0), snapshot.bytes.unwrap_or(0)),
             Some(why) => format!("not synchronised: {why}"),
@@ -265,7 +265,7 @@ fn description(run: &Run) -> String {
         // The value is in -o yaml, masked unless it is asked for.
         let (verb, pointer) = if change.set.is_some() { ("set", &change.set) } else { ("remove", &change.remove) };
         let pointer = pointer.as_deref().unwrap_or_default();
-        match barbless_domain::run::ValuesChange::output_name(pointer) {
+        match barbless_package::run::ValuesChange::output_name(pointer) {
             Some(name) => line("output", &format!("{verb} {name}")),
             None => line("values", &format!("{verb} {pointer}")),
         }

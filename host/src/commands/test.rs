@@ -11,18 +11,18 @@ use std::time::Instant;
 
 use barbless_cluster::Cluster;
 use barbless_devcluster::{Config, DevCluster};
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::package::document::Document;
-use barbless_domain::package::{Manifest, Problem};
-use barbless_domain::reason::Code;
-use barbless_domain::requirement::Platform;
 use barbless_engine::bundle::extensions::EmptyChart;
 use barbless_engine::bundle::{self, Bundles, Folder, TESTS_FOLDER};
 use barbless_engine::reconciler::{DevRole, Grants, HookTestResult, HookTestRunner, Instance, Role, Services};
 use barbless_engine::report::{self, Exit, Report, printable};
 use barbless_engine::run_store::shown;
 use barbless_engine::setup;
+use barbless_package::identity::ApplicationId;
+use barbless_package::package::document::Document;
+use barbless_package::package::requirement::Platform;
+use barbless_package::package::{Manifest, Problem};
+use barbless_package::reason::Code;
+use barbless_release::application::ApplicationInput;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use barbless_domain::reason::Code;
 use barbless_engine::report::{Exit, Report};
+use barbless_package::reason::Code;
 
 use crate::cli::authoring::Types;
 use crate::output;

@@ -4,9 +4,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::Router;
-use barbless_domain::reason::Code;
 use barbless_engine::process::interrupted;
 use barbless_engine::report::{Exit, Report};
+use barbless_package::reason::Code;
 use tokio::net::TcpListener;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::AbortOnDropHandle;

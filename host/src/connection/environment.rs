@@ -5,10 +5,10 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 
-use barbless_domain::identity::dns_label;
-use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
 use barbless_engine::setup::{ConfigOverrides, Override};
+use barbless_package::identity::dns_label;
+use barbless_package::reason::Code;
 
 use crate::cli::parse_bool;
 

@@ -7,10 +7,10 @@ use std::process::{Command, Stdio};
 
 use barbless_catalog::image::DOCUMENT_BYTES;
 use barbless_catalog::layout::read_file;
-use barbless_domain::catalogue::repository::{Access, Credentials};
-use barbless_domain::reason::Code;
 use barbless_engine::format::text_of;
 use barbless_engine::report::Report;
+use barbless_package::catalogue::repository::{Access, Credentials};
+use barbless_package::reason::Code;
 use serde_json::Value;
 
 /// The text of `--ca-file`; empty without one.

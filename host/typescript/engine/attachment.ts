@@ -1,4 +1,4 @@
-/** What the host says about an attached script. `ScriptOptions` in `host/domain` writes it. */
+/** What the host says about an attached script. `ScriptOptions` in `host/package` writes it. */
 
 import type { Context } from "../sdk/index.ts";
 

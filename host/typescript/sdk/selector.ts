@@ -1,4 +1,4 @@
-/** Internal. Selects objects as `host/domain/src/attachment/selector.rs` does. A test compares the two. */
+/** Internal. Selects objects as `host/package/src/attachment/selector.rs` does. A test compares the two. */
 
 import type { KubernetesObject, Target } from "./index.ts";
 

@@ -79,24 +79,6 @@ fn the_parts_of_the_reconciler_form_no_cycle() {
 }
 
 #[test]
-fn no_module_of_the_domain_imports_from_a_higher_layer() {
-    let (_, section) = include_str!("../../../ARCHITECTURE.md").split_once("## Layers of the domain").unwrap();
-    let rows = section.lines().take_while(|it| !it.starts_with('#')).filter(|it| it.starts_with('|'));
-    let mut row_of = BTreeMap::new();
-    for (index, row) in rows.enumerate() {
-        row_of.extend(row.split('`').skip(1).step_by(2).map(|module| (module.to_owned(), index)));
-    }
-    let mut graph = graph_of("barbless-domain", "src", "crate::");
-    graph.retain(|module, _| module != "lib" && module != "fixtures");
-    assert_eq!(Vec::from_iter(graph.keys()), Vec::from_iter(row_of.keys()), "each module has a layer");
-
-    let edges = graph.iter().flat_map(|(from, all)| all.iter().map(move |to| (from, to)));
-    let upwards = edges.filter(|(from, to)| row_of.get(*to).is_some_and(|row| *row < row_of[*from]));
-    let upwards = Vec::from_iter(upwards.map(|(from, to)| format!("{from} -> {to}")));
-    none(&upwards, "imports from a higher layer");
-}
-
-#[test]
 fn a_cycle_is_found_through_every_form_of_import() {
     let graph = Graph::from([
         ("a".to_owned(), imports("use crate::{x::{c, y}, b::B};\n// crate::c\nuse super::c;", "crate::", 2)),

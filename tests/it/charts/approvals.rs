@@ -1,8 +1,8 @@
 //! Which approvals `install` and `upgrade` create for the operator, and that a refused Application leaves none.
 
-use barbless_domain::grant::Permission;
-use barbless_domain::grant::approval::Approval;
-use barbless_domain::grant::approval::ApprovalRequest;
+use barbless_package::grant::Permission;
+use barbless_package::grant::approval::Approval;
+use barbless_package::grant::approval::ApprovalRequest;
 use serde_json::json;
 
 use super::parity::{operator_flags, with_operator};

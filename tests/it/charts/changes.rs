@@ -1,9 +1,9 @@
 //! Commands and edits that meet an unfinished change.
 
 use barbless_devcluster::{Fault, Scope};
-use barbless_domain::application::CommandRequest;
-use barbless_domain::install::answer::request_of;
-use barbless_domain::request::{COMMAND, FORCE_CONFLICTS, ROLLBACK_TO, ROTATE_SECRETS, TAKE_OVER};
+use barbless_lifecycle::install::answer::request_of;
+use barbless_package::request::{COMMAND, FORCE_CONFLICTS, ROLLBACK_TO, ROTATE_SECRETS, TAKE_OVER};
+use barbless_release::application::CommandRequest;
 use serde_json::{Value, json};
 
 use super::standalone::run;
@@ -501,7 +501,7 @@ async fn a_conflict_during_a_repair_is_not_taken_for_an_existing_object() {
     let fixture = installed(Mode::Standalone, &[]).await;
     let env = &fixture.env;
     let record = env.cluster.latest_release(&env.id("web")).await.unwrap().unwrap();
-    let protection = barbless_domain::release::prune_protection::PruneProtection::Unchanged;
+    let protection = barbless_release::release::prune_protection::PruneProtection::Unchanged;
     let recreate = async || env.cluster.recreate_object(&env.id("web"), &record.objects[0], &protection).await;
     assert!(!recreate().await.unwrap());
 

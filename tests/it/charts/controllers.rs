@@ -195,7 +195,7 @@ async fn neither_skipping_the_hook_nor_undoing_that_approves_a_deletion() {
     let (env, operator, uid) = waiting_with_an_invalid_object(FEATURE).await;
     operator.stop().await;
     env.cluster
-        .annotate_application(&env.id("web"), barbless_domain::request::SKIP_HOOKS, Some("reconcile"))
+        .annotate_application(&env.id("web"), barbless_package::request::SKIP_HOOKS, Some("reconcile"))
         .await
         .unwrap();
     env.change("web", json!({"settings": {"word": "new"}})).await;
@@ -208,7 +208,7 @@ async fn neither_skipping_the_hook_nor_undoing_that_approves_a_deletion() {
     assert_eq!(env.config_map("feature").await["metadata"]["uid"], uid);
 
     env.send("PATCH", "api/v1", "configmaps/bad", &json!({"data": {"port": "80"}})).await.unwrap();
-    env.cluster.annotate_application(&env.id("web"), barbless_domain::request::SKIP_HOOKS, None).await.unwrap();
+    env.cluster.annotate_application(&env.id("web"), barbless_package::request::SKIP_HOOKS, None).await.unwrap();
     env.ready("web").await;
     assert_eq!(env.config_map("feature").await["metadata"]["uid"], uid);
 }

@@ -1,8 +1,8 @@
 //! A password that somebody has chosen by editing its Secret.
 
 use barbless_cluster::SIGN_RECORDS;
-use barbless_domain::grant::policy::RECORD_KEY_SECRET;
-use barbless_domain::request::ROTATE_SECRETS;
+use barbless_package::grant::policy::RECORD_KEY_SECRET;
+use barbless_package::request::ROTATE_SECRETS;
 use serde_json::{Value, json};
 
 use super::standalone::run;

@@ -1,6 +1,6 @@
 //! A release continues on an empty volume only after an approval.
 
-use barbless_domain::approval::APPROVAL_REQUIRED;
+use barbless_release::approval::APPROVAL_REQUIRED;
 use serde_json::{Value, json};
 
 use super::standalone::run;

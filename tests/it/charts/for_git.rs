@@ -1,8 +1,8 @@
 //! What `-o json` prints for Git, and what Flux and Argo CD must leave alone. See `docs/guides/gitops.md`.
 
-use barbless_domain::gitops::{INSTANCE_LABEL, SUBSTITUTE};
-use barbless_domain::release::ReleaseStatus;
-use barbless_domain::request::ROLLBACK_TO;
+use barbless_package::manifest::gitops::{INSTANCE_LABEL, SUBSTITUTE};
+use barbless_package::request::ROLLBACK_TO;
+use barbless_release::release::ReleaseStatus;
 use serde_json::{Value, json};
 
 use super::standalone::run;

@@ -1,6 +1,6 @@
 //! Charts under the operator.
 
-use barbless_domain::identity::ObjectRef;
+use barbless_package::identity::ObjectRef;
 use serde_json::{Value, json};
 
 use super::{PERMISSIONS, PRIVILEGED, chart, pack};

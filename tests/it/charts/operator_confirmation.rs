@@ -6,9 +6,9 @@ use axum::body::Body;
 use axum::extract::Request;
 use axum::middleware::{Next, from_fn};
 use barbless_cluster::{Record, SeenApplication};
-use barbless_domain::application::Confirmation;
-use barbless_domain::release::scope::{InputDigests, PlanScope, ReleaseOwner};
-use barbless_domain::request::{CONFIRMED_PLAN, TAKE_OVER};
+use barbless_package::request::{CONFIRMED_PLAN, TAKE_OVER};
+use barbless_release::application::Confirmation;
+use barbless_release::release::scope::{InputDigests, PlanScope, ReleaseOwner};
 use serde_json::{Value, json};
 
 use super::confirmation::Prompt;

@@ -3,7 +3,7 @@
 mod manifests;
 
 use barbless_cluster::{Access, User, crd};
-use barbless_domain::catalogue::usage::Kind;
+use barbless_package::catalogue::usage::Kind;
 use serde_json::{Value, json};
 
 use super::{chart, write};

@@ -279,7 +279,7 @@ async fn each_field_of_the_spec_gives_the_same_objects_in_the_operator_and_in_a_
     let application = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": {"name": "web"}, "spec": spec});
     env.send("POST", "apis/deckhouse.io/v1alpha1", "applications", &application).await.unwrap();
     let is_applied =
-        |it: &Value| barbless_domain::install::Progress::of(it) == barbless_domain::install::Progress::Applied;
+        |it: &Value| barbless_lifecycle::install::Progress::of(it) == barbless_lifecycle::install::Progress::Applied;
     env.wait_for_application("web", "applied", is_applied).await;
     let expected = json!({
         "service": "Helm", "tag": "int64 20261229", "sourced": "float64 2.0261229e+07", "checked": "string no",
@@ -350,7 +350,7 @@ async fn the_history_is_limited_with_and_without_an_operator() {
         assert_eq!(plan["prunedRevisions"], json!([2]), "the deployed one stays");
     }
     env.cluster
-        .annotate_application(&env.id("managed"), barbless_domain::request::ROLLBACK_TO, Some("2"))
+        .annotate_application(&env.id("managed"), barbless_package::request::ROLLBACK_TO, Some("2"))
         .await
         .unwrap();
     env.shows("managed", "step", "int64 2".into()).await;

@@ -115,7 +115,7 @@ async fn a_release_waits_for_its_database_copies_a_secret_and_is_backed_up() {
     recipes.upgrade(files, 0).await;
     assert_eq!(env.object("v1", "Secret", "wildcard-tls").await["data"], secret["data"]);
 
-    let job = barbless_domain::identity::Gvk::parse("batch/v1", "Job").unwrap();
+    let job = barbless_package::identity::Gvk::parse("batch/v1", "Job").unwrap();
     let backups = async || env.cluster.list(&job, Some(own), "").await.unwrap().len();
     recipes.upgrade(&format!("{files} --set word=other"), 0).await;
     assert_eq!(backups().await, 0);

@@ -1,7 +1,7 @@
 //! `spec.release`, and the manifests that Helm installs, under the operator.
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::request::TAKE_OVER;
+use barbless_package::identity::ObjectRef;
+use barbless_package::request::TAKE_OVER;
 use serde_json::{Value, json};
 
 use super::chart;

@@ -1,7 +1,7 @@
 //! `rollback` and `--rollback-on-failure`, with and without an operator.
 
 use barbless_devcluster::{Fault, Scope};
-use barbless_domain::request::{ROLLBACK_TO, UNDO_UPGRADE, UPGRADE};
+use barbless_package::request::{ROLLBACK_TO, UNDO_UPGRADE, UPGRADE};
 use serde_json::{Value, json};
 
 use super::standalone::run;

@@ -1,6 +1,6 @@
 //! Where the secrets of a release go, and where they do not.
 
-use barbless_domain::release::rendering::secret_data;
+use barbless_release::release::rendering::secret_data;
 use serde_json::{Value, json};
 
 use super::standalone::run;

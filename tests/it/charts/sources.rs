@@ -8,9 +8,9 @@ use axum::response::{IntoResponse as _, Redirect};
 use barbless_catalog::image::{Image, Part, Store as _, digest};
 use barbless_catalog::registry::Registry;
 use barbless_catalog::{pull, signature};
-use barbless_domain::catalogue::repository::Access;
-use barbless_domain::catalogue::selection::Wanted;
-use barbless_domain::package::PackageSource;
+use barbless_package::catalogue::repository::Access;
+use barbless_package::catalogue::selection::Wanted;
+use barbless_package::package::PackageSource;
 use serde_json::json;
 
 use super::{chart, write};
@@ -174,7 +174,7 @@ async fn only_a_command_for_authors_runs_the_build_of_a_package_and_never_of_a_d
     let files = PackageSource::new()
         .with("Chart.yaml", "{apiVersion: v2, name: web, version: 1.0.0}")
         .with("hooks/custom/barbless-build.yaml", &build);
-    let id = barbless_domain::catalogue::VersionId::new(None, "web", "1.0.0").unwrap();
+    let id = barbless_package::catalogue::VersionId::new(None, "web", "1.0.0").unwrap();
     let layout = barbless_catalog::layout::Layout(home.0.path().join("layout"));
     layout.add(&id, &Image::of(&files).unwrap(), &[]).unwrap();
     put_bundle(&server, &home, "packages/web", "v1.0.0");

@@ -1,7 +1,7 @@
 //! `install`, `upgrade` and `uninstall` without an operator. See `docs/guides/install-a-chart.md`.
 
 use barbless_cluster::Cluster;
-use barbless_domain::identity::ObjectRef;
+use barbless_package::identity::ObjectRef;
 use serde_json::{Value, json};
 
 use super::{PRIVILEGED, chart, write};

@@ -4,8 +4,8 @@ use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::middleware::{Next, from_fn};
 use axum::response::IntoResponse as _;
-use barbless_domain::gitops::INSTANCE_LABEL;
-use barbless_domain::release::prune_protection::PATCH_MANAGER;
+use barbless_package::manifest::gitops::INSTANCE_LABEL;
+use barbless_release::release::prune_protection::PATCH_MANAGER;
 use serde_json::{Value, json};
 
 use super::chart;

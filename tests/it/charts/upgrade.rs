@@ -2,8 +2,8 @@
 
 use std::any::Any;
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::request::{FORCE_CONFLICTS, UPGRADE};
+use barbless_package::identity::ObjectRef;
+use barbless_package::request::{FORCE_CONFLICTS, UPGRADE};
 use serde_json::{Value, json};
 
 use super::parity::operator_flags;

@@ -1,8 +1,8 @@
 //! `uninstall`, `rollback` and `approve` show the same plan as `upgrade`, and are bound to it. So are `afterHelm` hooks.
 
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::package::PackageSource;
-use barbless_domain::request::{CONFIRMED_PLAN, FIELD_CONFLICTS, ROLLBACK_TO};
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::package::PackageSource;
+use barbless_package::request::{CONFIRMED_PLAN, FIELD_CONFLICTS, ROLLBACK_TO};
 use serde_json::{Value, json};
 
 use super::confirmation::Prompt;

@@ -1,6 +1,6 @@
 //! The signatures and the approval that releases since 0.1.1 wrote count as before.
 
-use barbless_domain::request::ROLLBACK_TO;
+use barbless_package::request::ROLLBACK_TO;
 
 use super::*;
 
@@ -29,7 +29,7 @@ async fn signed_records_are_executed_by_a_rollback_and_a_deletion() {
     for release in SIGNING_RELEASES {
         let cluster = RecordedCluster::start(release).await;
         let key = async || {
-            let name = barbless_domain::grant::policy::RECORD_KEY_SECRET;
+            let name = barbless_package::grant::policy::RECORD_KEY_SECRET;
             cluster.find("v1", "Secret", release.operator_namespace, name).await.unwrap()["data"].take()
         };
         let before = (key().await, cluster.credentials().await);

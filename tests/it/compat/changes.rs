@@ -119,7 +119,7 @@ for_each_release!(
 async fn pending_requests_make_one_revision_each(release: Release) {
     let cluster = recorded_changes(release).await;
     // The upgrade step for an adoption by an operator without its webhook.
-    let annotations = json!({barbless_domain::grant::policy::USABLE_BY: "db"});
+    let annotations = json!({barbless_package::grant::policy::USABLE_BY: "db"});
     let metadata = json!({"name": "sh.helm.release.v1.db.v1", "annotations": annotations});
     let consent = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata});
     cluster.api.apply_object("administrator", "take-over", &consent).await.unwrap();

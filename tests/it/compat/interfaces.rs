@@ -71,7 +71,7 @@ fn reason_codes_are_still_defined() {
     let source = source(&root().join("host"));
     let literals: BTreeSet<&str> = source.split('"').collect();
     for reason in lines("reasons.txt") {
-        let exists = literals.contains(reason.as_str()) || barbless_domain::reason::Reason::find(&reason).is_some();
+        let exists = literals.contains(reason.as_str()) || barbless_package::reason::Reason::find(&reason).is_some();
         assert!(exists || REMOVED.contains(&reason.as_str()), "{reason} is gone");
     }
 }
@@ -111,7 +111,7 @@ async fn routes_and_metrics_are_served() {
     }
     assert_eq!(barbless_operator::admission::PATH, "/validate/v1alpha1/applications");
     assert_eq!(barbless_operator::server::TUNNEL_PATH, "/tunnel");
-    assert_eq!(barbless_domain::webhook::registration::ROOT, "/modules/");
+    assert_eq!(barbless_package::hook::webhook::registration::ROOT, "/modules/");
     assert_metrics(&fetch(&address, "/metrics").await);
 }
 

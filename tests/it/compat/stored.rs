@@ -143,7 +143,7 @@ pub(super) async fn identities(cluster: &RecordedCluster) -> BTreeMap<String, Va
         objects.extend(cluster.api.list(&Gvk::parse("v1", kind).unwrap(), Some("default"), "!owner").await.unwrap());
     }
     // The operator shares the application's namespace.
-    objects.retain(|it| it["metadata"]["name"] != barbless_domain::grant::policy::RECORD_KEY_SECRET);
+    objects.retain(|it| it["metadata"]["name"] != barbless_package::grant::policy::RECORD_KEY_SECRET);
     objects.iter().map(|it| (it["metadata"]["name"].to_string(), it["metadata"]["uid"].clone())).collect()
 }
 
@@ -239,7 +239,7 @@ fn the_identity_of_a_release_is_written_as_it_was_stored() {
         for path in ["state.tar.gz", "changes.tar.gz"].map(|it| release.fixture(it)).iter().filter(|it| it.exists()) {
             for text in stored_identities(&RecordedState::unpack_file(path)) {
                 let stored: Value = serde_json::from_str(&text).unwrap();
-                let identity: barbless_domain::release::ReleaseIdentity =
+                let identity: barbless_release::release::ReleaseIdentity =
                     serde_json::from_value(stored.clone()).unwrap();
                 let written = json!(identity);
                 if release.version == V0_1_5.version {

@@ -1,8 +1,8 @@
 //! Hooks in the formats of addon-operator, and the permissions that they need. The guest is `tests/guests/program`.
 
-use barbless_domain::grant::Grant;
-use barbless_domain::package::PackageSource;
 use barbless_engine::reconciler::Grants;
+use barbless_package::grant::Grant;
+use barbless_package::package::PackageSource;
 use serde_json::{Value, json};
 
 use super::assert_run;

@@ -4,10 +4,10 @@
 
 use std::sync::Arc;
 
-use barbless_domain::event::Event;
-use barbless_domain::hook::Trigger;
-use barbless_domain::package::PackageSource;
-use barbless_domain::run::{RunRecord, SnapshotOutline, SnapshotState};
+use barbless_lifecycle::event::Event;
+use barbless_package::hook::Trigger;
+use barbless_package::package::PackageSource;
+use barbless_package::run::{RunRecord, SnapshotOutline, SnapshotState};
 use kube::api::{Api, DeleteParams, DynamicObject};
 use kube::core::{ApiResource, GroupVersionKind};
 use serde_json::{Value, json};
@@ -51,7 +51,7 @@ async fn remove(engine: &TestEngine, kind: &str, name: &str) {
 fn told(record: &RunRecord) -> String {
     let why = match &record.trigger {
         Trigger::Events(changes) => {
-            let one = |change: &barbless_domain::hook::Change| format!("{:?} {}", change.event, change.name);
+            let one = |change: &barbless_package::hook::Change| format!("{:?} {}", change.event, change.name);
             changes.iter().map(one).collect::<Vec<_>>().join(", ")
         }
         Trigger::Synchronization(bindings) => format!("Synchronization of {}", bindings.join(" ")),
@@ -326,7 +326,7 @@ async fn an_operator_skips_a_hook_that_keeps_the_package_from_being_installed() 
     let app = engine.install("n", scripted(&[("broken", "beforeHelm: 1\n")]), nothing()).await;
     let failure = app.failure().await;
     assert!(failure.message.contains("it always fails"), "{failure:?}");
-    let annotation = barbless_domain::request::SKIP_HOOKS;
+    let annotation = barbless_package::request::SKIP_HOOKS;
     engine.cluster.annotate_application(&app.id, annotation, Some("broken")).await.unwrap();
     let state = app.ready().await;
     assert!(

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, HookWriter, JqFailure, WriteCheck};
-use barbless_domain::event::Failure;
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::patch_collector::OperationResult;
-use barbless_domain::patch_collector::managers::HookManagers;
-use barbless_domain::patch_collector::precheck::EarlierOperations;
-use barbless_domain::release::access::ReleaseAccess;
-use barbless_domain::run::RunEnd;
+use barbless_package::failure::Failure;
+use barbless_package::identity::ObjectRef;
+use barbless_package::patch_collector::OperationResult;
+use barbless_package::patch_collector::managers::HookManagers;
+use barbless_package::patch_collector::precheck::EarlierOperations;
+use barbless_package::run::RunEnd;
+use barbless_release::release::access::ReleaseAccess;
 use futures::future::BoxFuture;
 use serde_json::{Value, json};
 
@@ -46,7 +46,7 @@ async fn is_terminating(performed: &Performed, name: &str) -> bool {
 async fn an_eviction_needs_the_permission_to_delete_and_spares_what_a_deletion_would() {
     let engine = test_engine().await;
     pod(&engine, "own", json!({})).await;
-    pod(&engine, "foreign", json!({(barbless_domain::grant::INSTANCE_LABEL): "other"})).await;
+    pod(&engine, "foreign", json!({(barbless_package::grant::INSTANCE_LABEL): "other"})).await;
 
     let denied = perform(&engine, "denied", json!([give("create", eviction("own"))])).await;
     assert!(

@@ -1,9 +1,9 @@
 //! What jq programs give, as filters of bindings; and how a filter that fails is told.
 
 use crate::support::plan::foresee;
-use barbless_domain::hook::{KubernetesBinding, Trigger, WatchEventType};
-use barbless_domain::pipeline::App;
-use barbless_domain::snapshot::{Projected, SnapshotStore};
+use barbless_lifecycle::pipeline::App;
+use barbless_package::hook::snapshot::{Projected, SnapshotStore};
+use barbless_package::hook::{KubernetesBinding, Trigger, WatchEventType};
 use barbless_sandbox::{JqError, JqFilter};
 use serde_json::{Value, json};
 

@@ -1,8 +1,8 @@
 //! An application whose hook asks for what a test writes down, and what became of it.
 
-use barbless_domain::package::PackageSource;
-use barbless_domain::patch_collector::OperationResult;
-use barbless_domain::run::RunRecord;
+use barbless_package::package::PackageSource;
+use barbless_package::patch_collector::OperationResult;
+use barbless_package::run::RunRecord;
 use barbless_sandbox::Sandbox;
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;

@@ -6,7 +6,7 @@
 //! Upstream carries on after an operation that failed; here it stops the rest ([`what_comes_after_a_failure_is_not_tried`]).
 
 use barbless_devcluster::{Effect, Fault, Scope};
-use barbless_domain::run::RunEnd;
+use barbless_package::run::RunEnd;
 use serde_json::{Value, json};
 
 use super::operate::{config_map, data, give, if_there, made, on, perform, put, ready, test_engine, write};

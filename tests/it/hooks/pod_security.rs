@@ -1,7 +1,7 @@
 //! Operations of hooks pass the policy by their result.
 
-use barbless_domain::configuration::Configuration;
 use barbless_engine::reconciler::Grants;
+use barbless_package::configuration::Configuration;
 use serde_json::{Value, json};
 
 use super::operate::{Performed, give, hooks, test_engine, with_hooks};

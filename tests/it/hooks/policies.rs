@@ -1,7 +1,7 @@
 //! Readiness, and queues per binding, from the attribute of a hook to the status.
 
-use barbless_domain::event::Event;
-use barbless_domain::pipeline::App;
+use barbless_lifecycle::event::Event;
+use barbless_lifecycle::pipeline::App;
 use serde_json::json;
 
 use super::operate::{made, test_engine, with_hooks, write};
@@ -38,7 +38,7 @@ async fn each_binding_has_its_own_queue_and_failure_policy() {
     due("required").await;
     assert_eq!(app.failure().await.reason, "Broken");
     due("optional").await;
-    let optional = barbless_domain::hook::Trigger::Schedule("optional".to_owned());
+    let optional = barbless_package::hook::Trigger::Schedule("optional".to_owned());
     eventually("a run beside the blocked queue", async || {
         app.records().iter().any(|it| it.trigger == optional).then_some(()).ok_or_else(String::new)
     })

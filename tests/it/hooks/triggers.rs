@@ -1,8 +1,8 @@
 //! What each run of a hook is told.
 
-use barbless_domain::hook::{Change, KubernetesBinding, Projection, Trigger, WatchEventType};
-use barbless_domain::run::SnapshotState;
-use barbless_domain::snapshot::{Projected, SnapshotStore};
+use barbless_package::hook::snapshot::{Projected, SnapshotStore};
+use barbless_package::hook::{Change, KubernetesBinding, Projection, Trigger, WatchEventType};
+use barbless_package::run::SnapshotState;
 use serde_json::{Value, json};
 
 fn binding() -> KubernetesBinding {
@@ -20,7 +20,7 @@ fn shown(trigger: &Trigger) -> Value {
 
 #[test]
 fn a_run_is_told_why_in_one_of_four_ways() {
-    use barbless_domain::hook::Stage;
+    use barbless_package::hook::Stage;
     assert_eq!(shown(&Trigger::Lifecycle(Stage::OnStartup)), json!({"lifecycle": "onStartup"}));
     assert_eq!(shown(&Trigger::Schedule("every-5m".to_owned())), json!({"schedule": "every-5m"}));
     let names = vec!["a".to_owned(), "b".to_owned()];
@@ -76,7 +76,7 @@ fn snapshots_are_ordered_by_namespace_and_name_and_may_be_empty() {
 #[test]
 fn an_item_has_its_projection_and_the_object_if_it_is_kept() {
     let object = json!({"metadata": {"name": "o", "managedFields": [1]}, "spec": "asd"});
-    let project = |projection: &Projection| barbless_domain::snapshot::project(projection, &object);
+    let project = |projection: &Projection| barbless_package::hook::snapshot::project(projection, &object);
     assert_eq!(project(&Projection::Whole), Some(json!({"metadata": {"name": "o"}, "spec": "asd"})));
     let fields = Projection::Fields(vec!["/spec".to_owned(), "/status".to_owned()]);
     assert_eq!(project(&fields), Some(json!({"/spec": "asd", "/status": null})), "the key is there");

@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use barbless_domain::package::{Package, PackageSource, Problem};
-use barbless_domain::run::ValuesChange;
-use barbless_domain::values::{Patches, Values, compute};
+use barbless_package::package::{Package, PackageSource, Problem};
+use barbless_package::run::ValuesChange;
+use barbless_package::values::{Patches, Values, compute};
 use serde_json::{Value, json};
 
 const BYTES: u64 = 1 << 20;

@@ -6,11 +6,11 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::sync::{Arc, LazyLock, Mutex};
 
-use barbless_domain::external::{Request, Response};
-use barbless_domain::grant::{Grant, Interface};
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::run::{Instance, RunInput};
+use barbless_package::grant::{Grant, Interface};
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::identity::ApplicationId;
+use barbless_package::run::external::{Request, Response};
+use barbless_package::run::{Instance, RunInput};
 use barbless_sandbox::{Compiler, Config, PendingResponse, Prepared, Responder, Sandbox};
 use serde_json::{Value, json};
 

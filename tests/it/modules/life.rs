@@ -1,9 +1,9 @@
 //! The life of modules on a cluster, with real components.
 
 use barbless_cluster::crd;
-use barbless_domain::identity::{ApplicationId, Gvk};
-use barbless_domain::package::PackageSource;
-use barbless_domain::request::SKIP_DELETE_HOOKS;
+use barbless_package::identity::{ApplicationId, Gvk};
+use barbless_package::package::PackageSource;
+use barbless_package::request::SKIP_DELETE_HOOKS;
 use serde_json::{Value, json};
 
 use crate::support::{

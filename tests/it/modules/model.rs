@@ -6,13 +6,13 @@
 
 use std::time::Duration;
 
-use barbless_domain::converge::{Found, Graph, Input, ModuleId, Output, Policy, QueueId, Task};
-use barbless_domain::effect::Signal;
-use barbless_domain::event::{Answer, Event};
-use barbless_domain::hook::Stage;
-use barbless_domain::module::Module;
-use barbless_domain::pipeline::{Order, Turn};
-use barbless_domain::queue::Time;
+use barbless_lifecycle::converge::{Found, Graph, Input, ModuleId, Output, Policy, QueueId, Task};
+use barbless_lifecycle::effect::Signal;
+use barbless_lifecycle::event::{Answer, Event};
+use barbless_lifecycle::pipeline::{Order, Turn};
+use barbless_package::hook::Stage;
+use barbless_package::package::module::Module;
+use barbless_package::queue::Time;
 use serde_json::json;
 
 use super::simulation::{SchedulerSimulation, hook, module, requirement, watching};

@@ -1,17 +1,17 @@
 //! Tasks, queues and the converge: what comes when.
 
 use barbless_cluster::crd::Maintenance;
-use barbless_domain::converge::{Graph, Input, Policy};
-use barbless_domain::effect::Effect;
-use barbless_domain::event::Event;
-use barbless_domain::hook::Stage::{AfterAll, AfterHelm, BeforeAll, BeforeHelm, OnStartup};
-use barbless_domain::hook::{Change, HookDeclaration, RateLimit, Trigger, WatchEventType};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::limits;
-use barbless_domain::module::Module;
-use barbless_domain::pipeline::{self, App};
-use barbless_domain::queue::{Backoff, OnFailure, Position, Queue, Time};
-use barbless_domain::requirement::{ModuleGroup, Platform};
+use barbless_lifecycle::converge::{Graph, Input, Policy};
+use barbless_lifecycle::effect::Effect;
+use barbless_lifecycle::event::Event;
+use barbless_lifecycle::pipeline::{self, App};
+use barbless_package::hook::Stage::{AfterAll, AfterHelm, BeforeAll, BeforeHelm, OnStartup};
+use barbless_package::hook::{Change, HookDeclaration, RateLimit, Trigger, WatchEventType};
+use barbless_package::identity::ApplicationId;
+use barbless_package::limits;
+use barbless_package::package::module::Module;
+use barbless_package::package::requirement::{ModuleGroup, Platform};
+use barbless_package::queue::{Backoff, OnFailure, Position, Queue, Time};
 use serde_json::json;
 
 use super::simulation::{SchedulerSimulation, hook, module, requirement, watching};

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use axum::http::StatusCode;
 use axum::response::IntoResponse as _;
-use barbless_domain::hook::Trigger;
-use barbless_domain::run::SnapshotState;
+use barbless_package::hook::Trigger;
+use barbless_package::run::SnapshotState;
 
 use super::*;
 

@@ -1,8 +1,8 @@
 //! What must not be removed, or held up, because something else is in trouble.
 
-use barbless_domain::event::{Failure, RefusedRequest};
-use barbless_domain::hook::Stage;
-use barbless_domain::values::SETTINGS;
+use barbless_lifecycle::event::{Failure, RefusedRequest};
+use barbless_package::hook::Stage;
+use barbless_package::values::SETTINGS;
 use serde_json::{Value, json};
 
 use super::queues::only;

@@ -6,16 +6,16 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::converge::{Graph, Input, ModuleId, ModuleInput, Output, Policy, Provided, Scheduler};
-use barbless_domain::effect::{Cause, Effect, Signal, Work};
-use barbless_domain::event::{Answer, Event, Failure, Loaded, Recorded, Rendered};
-use barbless_domain::hook::{Binding, HookDeclaration, Stage};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::module::Module;
-use barbless_domain::pipeline::{self, App, Intervals, Order};
-use barbless_domain::queue::Time;
-use barbless_domain::requirement::{ModuleRequirement, Platform, Requirements};
+use barbless_lifecycle::converge::{Graph, Input, ModuleId, ModuleInput, Output, Policy, Provided, Scheduler};
+use barbless_lifecycle::effect::{Cause, Effect, Signal, Work};
+use barbless_lifecycle::event::{Answer, Event, Failure, Loaded, Recorded, Rendered};
+use barbless_lifecycle::pipeline::{self, App, Intervals, Order};
+use barbless_package::hook::{Binding, HookDeclaration, Stage};
+use barbless_package::identity::ApplicationId;
+use barbless_package::package::module::Module;
+use barbless_package::package::requirement::{ModuleRequirement, Platform, Requirements};
+use barbless_package::queue::Time;
+use barbless_release::application::ApplicationInput;
 use serde_json::{Value, json};
 
 use super::model::Model;
@@ -398,7 +398,7 @@ impl SchedulerSimulation {
             }
             (_, Work::CheckDrift) => {
                 let missing = self.members[index].1.released.is_none().into();
-                Answer::Drifted(barbless_domain::drift::DriftReport { missing, ..Default::default() })
+                Answer::Drifted(barbless_release::drift::DriftReport { missing, ..Default::default() })
             }
             (done, Work::Configure { settings }) => {
                 self.members[index].1.configured = settings.clone();

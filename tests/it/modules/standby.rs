@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use barbless_cluster::TrustStore;
-use barbless_domain::webhook::registration::{Endpoint, Origin};
 use barbless_operator::server::SERVER_NAME;
+use barbless_package::hook::webhook::registration::{Endpoint, Origin};
 
 use super::*;
 

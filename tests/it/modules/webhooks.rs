@@ -1,9 +1,9 @@
 //! Webhook bindings, with the hooks of `tests/guests/webhooks`.
 
 use barbless_cluster::{TrustStore, WatchEvent, WatchSpec};
-use barbless_domain::run::RunEnd;
-use barbless_domain::webhook::WebhookKind::{self, Conversion, Mutating, Validating};
-use barbless_domain::webhook::registration::configuration_name;
+use barbless_package::hook::webhook::WebhookKind::{self, Conversion, Mutating, Validating};
+use barbless_package::hook::webhook::registration::configuration_name;
+use barbless_package::run::RunEnd;
 use base64::Engine as _;
 use futures::StreamExt as _;
 

@@ -138,8 +138,8 @@ async fn user_gets(env: &OperatorEnv, user: &str, name: &str, object: &Value, ex
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_adoption_needs_access_to_the_records_or_a_grant() {
-    use barbless_domain::approval::APPROVE_DELETION;
-    use barbless_domain::request::{FIELD_CONFLICTS, KEEP_SECRETS, RETRY, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES};
+    use barbless_package::request::{FIELD_CONFLICTS, KEEP_SECRETS, RETRY, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES};
+    use barbless_release::approval::APPROVE_DELETION;
     const RBAC: &str = "rbac.authorization.k8s.io";
     const REFUSED: &str = "TakeOverForbidden";
 
@@ -222,7 +222,7 @@ async fn an_application_from_git_may_come_before_its_repository() {
     let next = |settings| json!({"packageVersion": "2.0.0", "settings": settings});
     answers(&env, "PATCH", "b", next(json!({"renamed": 1})), &["Err(", "VersionNotFound"]).await;
     env.cluster
-        .annotate_application(&env.id("b"), barbless_domain::request::AWAIT_PACKAGE, Some("true"))
+        .annotate_application(&env.id("b"), barbless_package::request::AWAIT_PACKAGE, Some("true"))
         .await
         .unwrap();
     answers(&env, "PATCH", "b", next(json!({"renamed": 1})), &["Ok("]).await;

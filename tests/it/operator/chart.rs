@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 
 use axum::extract::Request;
-use barbless_domain::configuration::Configuration;
-use barbless_domain::grant::policy::Enforcement;
+use barbless_package::configuration::Configuration;
+use barbless_package::grant::policy::Enforcement;
 use barbless_template::NoLookup;
 use clap::Parser as _;
 
@@ -373,7 +373,7 @@ async fn the_rights_of_the_chart_suffice_for_the_life_of_an_application() {
     .await;
     let binding = format!("/apis/rbac.authorization.k8s.io/v1/namespaces/{namespace}/rolebindings/workloads");
     ask(&admin, "DELETE", &binding, Value::Null).await.unwrap();
-    let take_over = json!({"metadata": {"annotations": {barbless_domain::request::TAKE_OVER: "true"}}});
+    let take_over = json!({"metadata": {"annotations": {barbless_package::request::TAKE_OVER: "true"}}});
     refused(&user, "PATCH", &format!("{path}?dryRun=All"), take_over, "TakeOverForbidden").await;
     ask(&user, "PATCH", &path, json!({"metadata": {"finalizers": null}})).await.unwrap();
     assert_eq!(env.config_map("d8a-a-orphan").await, Value::Null);

@@ -1,6 +1,6 @@
 //! `spec.dependsOn`. Retries are an hour apart, so only an event can end a wait.
 
-use barbless_domain::shard::Shard;
+use barbless_package::replicas::shard::Shard;
 
 use super::*;
 use crate::support::TestCli;

@@ -1,4 +1,4 @@
-//! Several operators and one Lease. How long a hand-over takes is held by the tests of `barbless_domain::election`.
+//! Several operators and one Lease. How long a hand-over takes is held by the tests of `barbless_package::replicas::election`.
 
 use axum::extract::Request;
 use axum::middleware::{Next, from_fn};
@@ -36,7 +36,7 @@ async fn of_two_operators_one_works_and_nobody_notices_the_hand_over() {
     first.stop().await;
     eventually("the second to catch up", async || {
         let app = second.shared.fleet.get(&env.id("web")).ok_or("it has no loop")?.state();
-        (app.status().activity == barbless_domain::status::Activity::Current).then_some(()).ok_or_else(String::new)
+        (app.status().activity == barbless_lifecycle::status::Activity::Current).then_some(()).ok_or_else(String::new)
     })
     .await;
     second.stop().await;

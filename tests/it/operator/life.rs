@@ -207,7 +207,7 @@ async fn what_was_asked_while_no_operator_ran_is_judged_by_what_was_applied() {
     env.ready("back").await;
     first.stop().await;
     env.change("moved", json!({"settings": {"zone": "b"}})).await;
-    env.cluster.annotate_application(&env.id("back"), barbless_domain::request::ROLLBACK_TO, Some("1")).await.unwrap();
+    env.cluster.annotate_application(&env.id("back"), barbless_package::request::ROLLBACK_TO, Some("1")).await.unwrap();
     let _second = env.operator(&[]).await;
     assert!(env.stalled("moved", "SettingsInvalid").await.contains("zone"));
     let moved = env.wait_for_application("moved", "serving", |it| condition(it, "Scaled") == "True/Scaled").await;

@@ -15,12 +15,12 @@ use std::sync::Arc;
 use barbless::cli::{Cli, Command};
 use barbless_catalog::Catalogue;
 use barbless_cluster::Cluster;
-use barbless_domain::catalogue::usage::{Kind, REPOSITORY_FINALIZER, VERSION_FINALIZER};
-use barbless_domain::catalogue::{DRAFT_LABEL, EXISTS_LABEL, SCAN_ANNOTATION, VersionId};
-use barbless_domain::package::PackageSource;
 use barbless_operator::admission;
 use barbless_operator::config::Config;
 use barbless_operator::controller::Operator;
+use barbless_package::catalogue::usage::{Kind, REPOSITORY_FINALIZER, VERSION_FINALIZER};
+use barbless_package::catalogue::{DRAFT_LABEL, EXISTS_LABEL, SCAN_ANNOTATION, VersionId};
+use barbless_package::package::PackageSource;
 use base64::prelude::*;
 use clap::Parser as _;
 use registry::Registry;
@@ -249,7 +249,7 @@ async fn a_deletion_waits_for_its_registry_until_the_delete_hooks_are_skipped() 
     })
     .await;
     assert_eq!(env.config_map("a-config").await["data"]["word"], "first");
-    let skip = barbless_domain::request::SKIP_DELETE_HOOKS;
+    let skip = barbless_package::request::SKIP_DELETE_HOOKS;
     env.cluster.annotate_application(&env.id("a"), skip, Some("true")).await.unwrap();
     env.wait_for_application("a", "gone", Value::is_null).await;
     assert_eq!(env.config_map("a-config").await, Value::Null);

@@ -2,7 +2,7 @@
 
 mod processes;
 
-use barbless_domain::shard::Shard;
+use barbless_package::replicas::shard::Shard;
 
 use super::*;
 use crate::support::{TestCli, TestPlatform, module};
@@ -113,7 +113,7 @@ async fn every_shard_learns_what_the_modules_provide() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn all_replicas_use_a_replaced_key() {
-    use barbless_domain::grant::policy::RECORD_KEY_SECRET;
+    use barbless_package::grant::policy::RECORD_KEY_SECRET;
 
     let env = OperatorEnv::new().await;
     env.publish(&plain("shop", "1.0.0", ""));

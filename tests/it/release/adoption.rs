@@ -1,7 +1,7 @@
 //! Adoption of a Helm release by the loop of an application.
 
-use barbless_domain::package::PackageSource;
-use barbless_domain::request::{TAKE_OVER, TAKE_OVER_ALLOW_CHANGES};
+use barbless_package::package::PackageSource;
+use barbless_package::request::{TAKE_OVER, TAKE_OVER_ALLOW_CHANGES};
 use serde_json::{Value, json};
 
 use super::identity::restart;

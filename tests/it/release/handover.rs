@@ -6,7 +6,7 @@ use axum::extract::Request;
 use axum::http::{Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::IntoResponse as _;
-use barbless_domain::request::{TAKE_OVER, TAKE_OVER_FROM};
+use barbless_package::request::{TAKE_OVER, TAKE_OVER_FROM};
 use serde_json::{Value, json};
 use tokio_util::task::AbortOnDropHandle;
 

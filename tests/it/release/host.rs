@@ -1,7 +1,7 @@
 //! Releases in the loop of an application: templates that look at the cluster, objects that are
 //! missing, reconciliations that find nothing to do.
 
-use barbless_domain::package::PackageSource;
+use barbless_package::package::PackageSource;
 use serde_json::json;
 
 use crate::support::{TestEngine, nothing, package};

@@ -1,9 +1,9 @@
 //! `.Release.Name` is chosen once.
 
 use barbless_cluster::Record;
-use barbless_domain::package::PackageSource;
-use barbless_domain::request::ROLLBACK_TO;
 use barbless_engine::reconciler::Grants;
+use barbless_package::package::PackageSource;
+use barbless_package::request::ROLLBACK_TO;
 use serde_json::json;
 
 use crate::support::chart::{chart, config_map, deployment, service};

@@ -1,9 +1,9 @@
 //! Revisions, names, documents, fields, records.
 
 use barbless_devcluster::{Fault, Scope};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::release::conflict;
-use barbless_domain::release::{UpgradeReason, upgrade_needed};
+use barbless_package::identity::ApplicationId;
+use barbless_release::release::conflict;
+use barbless_release::release::{UpgradeReason, upgrade_needed};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};

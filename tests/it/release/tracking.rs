@@ -1,6 +1,6 @@
 //! `status.tracking` of an `Application`: how far an operation on its release is, while it is under way and after it.
 
-use barbless_domain::package::PackageSource;
+use barbless_package::package::PackageSource;
 use serde_json::{Value, json};
 
 use crate::support::chart::{Object, deployment};
@@ -97,5 +97,5 @@ async fn a_removal_is_reported_while_it_is_under_way() {
     .await;
     assert_eq!((&under_way["completed"], &under_way["remaining"]), (&json!(1), &json!(1)));
     api.patch("plain-config", &parameters, &finalizers(Value::Null)).await.unwrap();
-    app.wait("gone", barbless_domain::pipeline::App::is_finished).await;
+    app.wait("gone", barbless_lifecycle::pipeline::App::is_finished).await;
 }

@@ -1,10 +1,10 @@
 //! Data is deleted only with approval.
 
 use barbless_cluster::crd;
-use barbless_domain::approval::{APPROVAL_REQUIRED, APPROVE_DELETION, requested_id};
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::package::PackageSource;
-use barbless_domain::request::ROLLBACK_TO;
+use barbless_package::identity::ObjectRef;
+use barbless_package::package::PackageSource;
+use barbless_package::request::ROLLBACK_TO;
+use barbless_release::approval::{APPROVAL_REQUIRED, APPROVE_DELETION, requested_id};
 use serde_json::{Value, json};
 
 use crate::support::chart::definition;
@@ -462,7 +462,7 @@ async fn a_failed_or_empty_read_does_not_pass_for_no_data() {
     };
     let router = env.api.seen_by_the_program(env.api.router().layer(axum::middleware::from_fn(broken)));
     let cluster = barbless_cluster::Cluster::new(barbless_engine::setup::client_by(router.clone(), "default"));
-    let listed = cluster.list(&barbless_domain::identity::Gvk::parse("v1", "LimitRange").unwrap(), None, "").await;
+    let listed = cluster.list(&barbless_package::identity::Gvk::parse("v1", "LimitRange").unwrap(), None, "").await;
     assert!(listed.unwrap_err().chain().contains("not a list"));
 
     env.platform(&json!({"modules": {}}));

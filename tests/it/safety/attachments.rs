@@ -20,8 +20,8 @@ mod values;
 mod volumes;
 mod waiting;
 
-use barbless_domain::package::PackageSource;
-use barbless_domain::request::{ROLLBACK_TO, SKIP_DELETE_HOOKS, SKIP_HOOKS};
+use barbless_package::package::PackageSource;
+use barbless_package::request::{ROLLBACK_TO, SKIP_DELETE_HOOKS, SKIP_HOOKS};
 use serde_json::{Value, json};
 
 use super::policy::configure;

@@ -5,10 +5,10 @@
 use std::collections::BTreeSet;
 
 use axum::http::Request;
-use barbless_domain::configuration::Trust;
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::package::document::Document;
 use barbless_engine::reconciler::Grants;
+use barbless_package::configuration::Trust;
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::package::document::Document;
 use fastrand::Rng;
 use serde_json::{Value, json};
 

@@ -1,6 +1,6 @@
 //! Canary values are planted in every source of secrets, and searched for in every output.
 
-use barbless_domain::package::PackageSource;
+use barbless_package::package::PackageSource;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};

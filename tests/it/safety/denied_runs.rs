@@ -1,9 +1,9 @@
 //! A run applies nothing if the ownership or the policy denies one of its operations.
 
-use barbless_domain::configuration::Trust;
-use barbless_domain::package::document::Document;
-use barbless_domain::patch_collector::OperationResult;
 use barbless_engine::reconciler::Grants;
+use barbless_package::configuration::Trust;
+use barbless_package::package::document::Document;
+use barbless_package::patch_collector::OperationResult;
 use serde_json::json;
 
 use crate::support::{TestEngine, nothing, plain, stop, with_script};

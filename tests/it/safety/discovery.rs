@@ -8,7 +8,7 @@ use axum::http::StatusCode;
 use axum::middleware::{Next, from_fn};
 use axum::response::IntoResponse as _;
 use barbless_cluster::Cluster;
-use barbless_domain::identity::Gvk;
+use barbless_package::identity::Gvk;
 use serde_json::{Value, json};
 
 use crate::support::{OperatorEnv, plain};

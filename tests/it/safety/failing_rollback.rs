@@ -3,7 +3,7 @@
 use axum::extract::Request;
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse as _, Response};
-use barbless_domain::request::ROLLBACK_TO;
+use barbless_package::request::ROLLBACK_TO;
 use serde_json::json;
 
 use crate::support::chart::deployment;

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_domain::event::Event;
-use barbless_domain::package::PackageSource;
-use barbless_domain::queue::Time;
-use barbless_domain::request::{ROLLBACK_TO, ROTATE_SECRETS};
 use barbless_engine::bundle::Bundles;
 use barbless_engine::reconciler::Grants;
 use barbless_engine::reconciler::{self, Instance};
+use barbless_lifecycle::event::Event;
+use barbless_package::package::PackageSource;
+use barbless_package::queue::Time;
+use barbless_package::request::{ROLLBACK_TO, ROTATE_SECRETS};
 use serde_json::{Value, json};
 
 use crate::support::{
@@ -214,7 +214,7 @@ async fn an_automatic_rollback_keeps_what_the_failed_version_rotated() {
         .await;
     eventually("the end of the rollback", async || {
         let last = env.cluster.latest_release(&env.id("app")).await.unwrap().unwrap();
-        let is_done = last.status == barbless_domain::release::ReleaseStatus::Deployed && last.package.1 == "1.0.0";
+        let is_done = last.status == barbless_release::release::ReleaseStatus::Deployed && last.package.1 == "1.0.0";
         if is_done { Ok(()) } else { Err(format!("{} is {:?}", last.package.1, last.status)) }
     })
     .await;
@@ -311,7 +311,7 @@ async fn lose_and_restore(env: &OperatorEnv, with_records: bool) -> Value {
     let before = secrets(env).await;
     follow_guide(env, "Back up a namespace").await;
     env.delete("app").await;
-    for left in env.list("ConfigMap", barbless_domain::grant::INSTANCE_LABEL).await {
+    for left in env.list("ConfigMap", barbless_package::grant::INSTANCE_LABEL).await {
         delete(env, &format!("configmaps/{}", left["metadata"]["name"].as_str().unwrap())).await;
     }
     let mut backup: Value = serde_json::from_slice(&std::fs::read(env.path("backup.json")).unwrap()).unwrap();

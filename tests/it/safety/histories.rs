@@ -8,8 +8,8 @@ mod model;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use barbless_domain::package::PackageSource;
-use barbless_domain::request::ROLLBACK_TO;
+use barbless_package::package::PackageSource;
+use barbless_package::request::ROLLBACK_TO;
 use fastrand::Rng;
 use serde_json::{Value, json};
 

@@ -1,10 +1,10 @@
 //! Maintenance, shared objects, failing filters, and races with other writers.
 
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::pipeline::DeletionStep;
-use barbless_domain::release::{MAINTENANCE_LABEL, ReleaseStatus};
-use barbless_domain::request::ROLLBACK_TO;
-use barbless_domain::run::SnapshotState;
+use barbless_lifecycle::pipeline::DeletionStep;
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::request::ROLLBACK_TO;
+use barbless_package::run::SnapshotState;
+use barbless_release::release::{MAINTENANCE_LABEL, ReleaseStatus};
 use serde_json::{Value, json};
 
 use crate::support::{OperatorEnv, TestOperator, TestPlatform, eventually, module, plain, with_guest};

@@ -1,6 +1,6 @@
 //! A changed grant or a broken global hook affects no more than it has to, and says so.
 
-use barbless_domain::package::PackageSource;
+use barbless_package::package::PackageSource;
 use serde_json::json;
 
 use crate::support::{TestPlatform, condition, converged, eventually, module, plain, with_guest, with_settings};

@@ -1,6 +1,6 @@
 //! Deleting an Application whose package is no longer available.
 
-use barbless_domain::request::SKIP_DELETE_HOOKS;
+use barbless_package::request::SKIP_DELETE_HOOKS;
 use serde_json::{Value, json};
 
 use crate::support::{OperatorEnv, plain, witnessed};

@@ -1,11 +1,11 @@
 //! Mistakes in the operator's configuration, flags and modules folder delete no PVC or Namespace, and can be undone.
 
 use barbless::cli::{Cli, Command};
-use barbless_domain::identity::Gvk;
-use barbless_domain::package::PackageSource;
 use barbless_engine::report::Report;
 use barbless_operator::config::Config;
 use barbless_operator::controller::Operator;
+use barbless_package::identity::Gvk;
+use barbless_package::package::PackageSource;
 use clap::Parser as _;
 use serde_json::{Value, json};
 use tokio_util::task::AbortOnDropHandle;

@@ -17,7 +17,7 @@ async fn install_and_delete(env: &OperatorEnv, objects: &[Value], once_ready: im
         env.cluster.apply_object("kubectl", &tenant, object).await.unwrap();
     }
     let _operator = env.operator(&[&format!("--watch-namespace={tenant}")]).await;
-    let id = barbless_domain::identity::ApplicationId::new(&tenant, "web").unwrap();
+    let id = barbless_package::identity::ApplicationId::new(&tenant, "web").unwrap();
     env.cluster.create_application(&id, "shop", "1.0.0", &json!({})).await.unwrap();
     let summary =
         async || env.cluster.application(&id).await.unwrap().map(|it| json!(it.application.status)["summary"].clone());
@@ -92,7 +92,7 @@ async fn cluster_scoped_objects_are_deleted_although_the_records_went_first() {
     let permissions =
         "permissions: [{apiGroups: [rbac.authorization.k8s.io], kinds: [ClusterRole], verbs: [apply], cluster: true}]";
     env.publish(&plain("shop", "1.0.0", permissions).with("templates/role.yaml", &role.to_string()));
-    let target = barbless_domain::identity::ObjectRef::of(&role).unwrap();
+    let target = barbless_package::identity::ObjectRef::of(&role).unwrap();
     let exists = async || env.cluster.get(&target).await.unwrap().is_some();
     install_and_delete(&env, &[], async || assert!(exists().await)).await;
     assert!(!exists().await);

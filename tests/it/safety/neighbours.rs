@@ -1,9 +1,9 @@
 //! A package without a grant leaves the other objects of its namespace alone. See `docs/operating/policy.md`.
 
-use barbless_domain::grant::policy::{USABLE_BY, is_classified};
-use barbless_domain::identity::Gvk;
-use barbless_domain::package::PackageSource;
-use barbless_domain::request::ROLLBACK_TO;
+use barbless_package::grant::policy::{USABLE_BY, is_classified};
+use barbless_package::identity::Gvk;
+use barbless_package::package::PackageSource;
+use barbless_package::request::ROLLBACK_TO;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
@@ -84,7 +84,7 @@ async fn every_built_in_namespaced_kind_is_classified() {
     }
     assert!(kinds.len() >= 30, "{kinds:?}");
     kinds.retain(|it| !is_classified(it));
-    assert!(kinds.is_empty(), "add these to host/domain/src/grant/policy/classes.rs: {kinds:?}");
+    assert!(kinds.is_empty(), "add these to host/package/src/grant/policy/classes.rs: {kinds:?}");
 }
 
 #[tokio::test]

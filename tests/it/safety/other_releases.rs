@@ -1,6 +1,6 @@
 //! Neither a plan nor a hook writes the objects of another release.
 
-use barbless_domain::request::{ROLLBACK_TO, TAKE_OVER};
+use barbless_package::request::{ROLLBACK_TO, TAKE_OVER};
 use serde_json::{Value, json};
 
 use crate::charts::standalone::run;

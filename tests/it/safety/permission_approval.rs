@@ -1,6 +1,6 @@
 //! Grants with `asApproved`, and the Event of `asRequested`. See `docs/operating/approvals.md`.
 
-use barbless_domain::package::PackageSource;
+use barbless_package::package::PackageSource;
 use serde_json::{Value, json};
 
 use super::policy::{configure, warns};
@@ -151,7 +151,7 @@ async fn a_rollback_needs_the_approval_of_its_target_today() {
     approve(&env, &awaits(&env, "2.0.0").await).await;
     env.ready("web").await;
 
-    env.cluster.annotate_application(&env.id("web"), barbless_domain::request::ROLLBACK_TO, Some("1")).await.unwrap();
+    env.cluster.annotate_application(&env.id("web"), barbless_package::request::ROLLBACK_TO, Some("1")).await.unwrap();
     env.wait_for_application("web", "refusing", |it| it["status"]["blockedBy"]["rollback"] == "AwaitingApproval").await;
     assert_eq!(env.config_map("web-config").await["data"]["version"], "2.0.0");
 }

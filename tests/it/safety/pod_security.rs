@@ -1,7 +1,7 @@
 //! Compares our Pod Security verdicts with those of the API server's admission, on generated Pods.
 
-use barbless_domain::grant::policy::PodSecurity;
-use barbless_domain::grant::policy::pod_security::forbidden;
+use barbless_package::grant::policy::PodSecurity;
+use barbless_package::grant::policy::pod_security::forbidden;
 use serde_json::{Value, json};
 
 use crate::support::{OperatorEnv, eventually};

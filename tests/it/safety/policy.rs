@@ -1,9 +1,9 @@
 //! The policy for the content of writes, through the operator. See `docs/operating/policy.md`.
 
-use barbless_domain::grant::policy::USABLE_BY;
-use barbless_domain::package::PackageSource;
 use barbless_operator::config::Config;
 use barbless_operator::controller::Operator;
+use barbless_package::grant::policy::USABLE_BY;
+use barbless_package::package::PackageSource;
 use serde_json::{Value, json};
 use tokio_util::task::AbortOnDropHandle;
 

@@ -1,6 +1,6 @@
 //! Later steps of a preview see what earlier hooks would write. See `docs/operating/plan.md`.
 
-use barbless_domain::package::PackageSource;
+use barbless_package::package::PackageSource;
 use serde_json::{Value, json};
 
 use super::policy::configure;

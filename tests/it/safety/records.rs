@@ -1,8 +1,8 @@
 //! Release records are signed, and one without a valid signature is never executed.
 
 use barbless_cluster::SIGN_RECORDS;
-use barbless_domain::grant::policy::RECORD_KEY_SECRET;
-use barbless_domain::request::KEEP_SECRETS;
+use barbless_package::grant::policy::RECORD_KEY_SECRET;
+use barbless_package::request::KEEP_SECRETS;
 use serde_json::{Value, json};
 
 use super::policy::{configure, shop, workload};
@@ -51,7 +51,7 @@ async fn an_edited_record_stops_upgrades_and_neither_runs_hooks_nor_deletes_fore
     env.cluster.delete_application(&env.id("web")).await.unwrap();
     assert!(env.stalled("web", "DeletionFailed").await.starts_with("RecordNotAuthentic"));
     assert!(env.config_map("web-config").await.is_object(), "a delete hook may be a backup");
-    let skip = barbless_domain::request::SKIP_DELETE_HOOKS;
+    let skip = barbless_package::request::SKIP_DELETE_HOOKS;
     env.cluster.annotate_application(&env.id("web"), skip, Some("true")).await.unwrap();
     env.wait_for_application("web", "gone", Value::is_null).await;
     for (name, exists) in [("web-config", false), ("edited", false), ("theirs", true)] {
@@ -182,7 +182,7 @@ async fn a_restore_into_another_namespace_names_the_cause_and_a_remedy_that_keep
         env.request("POST", &format!("{core}/{}", path.split_once('/').unwrap().0), &object).await.unwrap();
         env.request("PUT", &format!("{core}/{path}"), &object).await.unwrap();
     }
-    let id = barbless_domain::identity::ApplicationId::new(&copy, "web").unwrap();
+    let id = barbless_package::identity::ApplicationId::new(&copy, "web").unwrap();
     env.cluster.create_application(&id, "shop", "1.0.0", &json!({})).await.unwrap();
     let _operator = env.operator(&[&format!("--watch-namespace={copy}")]).await;
     let summary_has = async |texts: &[&str]| {

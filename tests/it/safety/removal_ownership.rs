@@ -1,7 +1,7 @@
 //! Removing a release or an object needs the same ownership as applying to it. See `docs/operating/deletion.md`.
 
-use barbless_domain::package::PackageSource;
-use barbless_domain::request::TAKE_OVER;
+use barbless_package::package::PackageSource;
+use barbless_package::request::TAKE_OVER;
 use serde_json::{Value, json};
 
 use super::policy::{configure, warns};
@@ -98,7 +98,7 @@ async fn without_the_webhook_an_adoption_needs_the_consent_of_a_record() {
     assert_eq!(release(&env).await, before);
     assert_eq!(env.marks("web").await, [0; 4]);
 
-    let consent = json!({"metadata": {"annotations": {barbless_domain::grant::policy::USABLE_BY: "web"}}});
+    let consent = json!({"metadata": {"annotations": {barbless_package::grant::policy::USABLE_BY: "web"}}});
     env.send("PATCH", "api/v1", "secrets/sh.helm.release.v1.web.v1", &consent).await.unwrap();
     create(&env, "web", json!({TAKE_OVER: "true"}), json!({})).await;
     // The package renders other objects, which the adoption only finds out by reading the records.

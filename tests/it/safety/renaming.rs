@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use axum::extract::Request;
 use axum::http::Method;
 use axum::middleware::{Next, from_fn};
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::request::{ROLLBACK_TO, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES};
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::request::{ROLLBACK_TO, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES};
 use serde_json::{Value, json};
 
 use super::policy::configure;

@@ -4,7 +4,7 @@ use axum::extract::Request;
 use axum::http::{Method, StatusCode};
 use axum::middleware::{Next, from_fn};
 use axum::response::IntoResponse as _;
-use barbless_domain::package::PackageSource;
+use barbless_package::package::PackageSource;
 use serde_json::{Value, json};
 
 use crate::support::{OperatorEnv, condition, envtest, eventually, plain, skip, with_script};
@@ -105,7 +105,7 @@ async fn a_purge_spares_a_pvc_and_the_secrets_beside_it() {
     let _operator = env.operator(&[]).await;
     install(&env).await;
     let before = data(&env).await;
-    let orphan = json!({"metadata": {"name": "of-hook", "labels": {barbless_domain::grant::INSTANCE_LABEL: "web"}}});
+    let orphan = json!({"metadata": {"name": "of-hook", "labels": {barbless_package::grant::INSTANCE_LABEL: "web"}}});
     for resource in ["secrets", "configmaps"] {
         env.send("POST", "api/v1", resource, &orphan).await.unwrap();
     }
@@ -240,7 +240,7 @@ async fn drift_correction_does_not_undo_a_rotation() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn objects_of_helm_without_a_record_block_an_adoption() {
-    use barbless_domain::request;
+    use barbless_package::request;
     const PASSWORD_OF_HELM: &str = "SGVsbUdlbmVyYXRlZDEyMw==";
     let env = OperatorEnv::new().await;
     env.publish(&plain("shop", "1.0.0", "").with("templates/secret.yaml", PASSWORD));
@@ -260,7 +260,7 @@ async fn objects_of_helm_without_a_record_block_an_adoption() {
     }
     env.ready("web").await;
     let adopted = env.object("v1", "Secret", "db").await;
-    assert_eq!(adopted["metadata"]["labels"][barbless_domain::grant::INSTANCE_LABEL], "web");
+    assert_eq!(adopted["metadata"]["labels"][barbless_package::grant::INSTANCE_LABEL], "web");
     assert_eq!(adopted["data"]["password"], PASSWORD_OF_HELM);
 }
 
@@ -269,9 +269,9 @@ async fn objects_of_helm_without_a_record_block_an_adoption() {
 #[ignore = "real: starts a real control plane"]
 async fn deleting_the_crd_on_a_real_control_plane_keeps_the_release() {
     use barbless::cli::{Cli, Command};
-    use barbless_domain::identity::{ApplicationId, Gvk};
     use barbless_operator::config::Config;
     use barbless_operator::controller::Operator;
+    use barbless_package::identity::{ApplicationId, Gvk};
     use clap::Parser as _;
 
     let plane = match envtest::source() {

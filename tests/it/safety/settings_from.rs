@@ -1,9 +1,9 @@
 //! `spec.settingsFrom`: merging, watching, freezing and admission.
 
-use barbless_domain::grant::policy::USABLE_BY;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::settings_from::SourceAccess::{ByConsent, OfAuthor};
-use barbless_domain::settings_from::{SettingsSource, merge_sources};
+use barbless_package::grant::policy::USABLE_BY;
+use barbless_package::identity::ApplicationId;
+use barbless_package::values::settings_from::SourceAccess::{ByConsent, OfAuthor};
+use barbless_package::values::settings_from::{SettingsSource, merge_sources};
 use base64::prelude::*;
 use serde_json::{Value, json};
 
@@ -103,7 +103,7 @@ async fn sources_are_followed_and_an_unusable_one_freezes() {
     env.shows("web", "word", json!("hello")).await;
     let revision = history.last().unwrap().revision.to_string();
     env.cluster
-        .annotate_application(&env.id("web"), barbless_domain::request::ROLLBACK_TO, Some(&revision))
+        .annotate_application(&env.id("web"), barbless_package::request::ROLLBACK_TO, Some(&revision))
         .await
         .unwrap();
     env.shows("web", "word", json!("b")).await;
@@ -169,7 +169,7 @@ async fn a_deletion_without_its_source_uses_the_settings_of_the_release() {
     env.delete("web").await;
     assert!(env.config_map("web-config").await.is_null());
     let runs = operator.shared.services.runs.of(&env.id("web").to_string());
-    assert_eq!(runs.last().unwrap().input.settings, barbless_domain::values::digest(&json!({"word": "sourced"})));
+    assert_eq!(runs.last().unwrap().input.settings, barbless_package::values::digest(&json!({"word": "sourced"})));
 }
 
 /// Repeats a dry run of a patch by the user `tenant` until the answer has this text.

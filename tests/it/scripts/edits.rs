@@ -27,7 +27,7 @@ fn edits_build_on_each_other_and_on_operations() {
 
 #[test]
 fn an_edit_selects_what_a_patch_selects() {
-    let kinds: Value = serde_json::from_str(include_str!("../../../host/domain/data/built-in-kinds.json")).unwrap();
+    let kinds: Value = serde_json::from_str(include_str!("../../../host/package/data/built-in-kinds.json")).unwrap();
     let of_each_kind = kinds.as_object().unwrap().keys().map(|it| {
         let (group, kind) = it.split_once('/').unwrap();
         let api_version = if group.is_empty() { "v1".to_owned() } else { format!("{group}/v1") };

@@ -7,17 +7,17 @@ use std::time::Duration;
 
 use barbless_cluster::{ApplicationEvent, ApplicationStatus, Cluster, crd};
 use barbless_devcluster::Config;
-use barbless_domain::event::{Event, Failure};
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::package::PackageSource;
-use barbless_domain::pipeline::App;
-use barbless_domain::requirement::{Platform, parse_version};
-use barbless_domain::run::RunRecord;
 use barbless_engine::bundle::Bundles;
 use barbless_engine::progress::Notices;
 use barbless_engine::reconciler::Grants;
 use barbless_engine::reconciler::{self, Handle, Instance, Services};
 use barbless_engine::run_store::RunLog;
+use barbless_lifecycle::event::{Event, Failure};
+use barbless_lifecycle::pipeline::App;
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::package::PackageSource;
+use barbless_package::package::requirement::{Platform, parse_version};
+use barbless_package::run::RunRecord;
 use barbless_sandbox::Sandbox;
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
@@ -163,7 +163,7 @@ impl TestEngine {
                     } else {
                         cluster.ensure_finalizer(&own).await.unwrap();
                     }
-                    seen.send(barbless_domain::event::Event::Input(Box::new(input))).await;
+                    seen.send(barbless_lifecycle::event::Event::Input(Box::new(input))).await;
                 }
             }
         });
@@ -175,7 +175,7 @@ impl TestEngine {
 async fn retention(
     cluster: &barbless_cluster::Cluster,
     seen: &barbless_cluster::SeenApplication,
-) -> Option<barbless_domain::application::Retention> {
+) -> Option<barbless_release::application::Retention> {
     loop {
         match Box::pin(cluster.retention(seen)).await {
             Ok(retention) => return retention,

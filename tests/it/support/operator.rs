@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use barbless::cli::{Cli, Command};
 use barbless_cluster::{Cluster, SIGN_RECORDS};
-use barbless_domain::grant::policy::RECORD_KEY_SECRET;
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::package::PackageSource;
 use barbless_engine::report::Report;
 use barbless_operator::config::Config;
 use barbless_operator::controller::Operator;
 use barbless_operator::shared::Shared;
+use barbless_package::grant::policy::RECORD_KEY_SECRET;
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::package::PackageSource;
 use clap::Parser as _;
 use futures::TryFutureExt as _;
 use serde_json::{Value, json};

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use barbless_domain::package::PackageSource;
+use barbless_package::package::PackageSource;
 use serde_json::{Value, json};
 
 use super::component;

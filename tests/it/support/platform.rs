@@ -1,9 +1,9 @@
 //! An operator environment with modules and global hooks.
 
 use barbless_cluster::crd;
-use barbless_domain::converge::Scheduler;
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::package::PackageSource;
+use barbless_lifecycle::converge::Scheduler;
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::package::PackageSource;
 use serde_json::{Value, json};
 
 use super::{OperatorEnv, TestCluster, TestOperator, condition, eventually};

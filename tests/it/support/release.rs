@@ -10,11 +10,11 @@ use barbless_cluster::{
     AfterRemoval, ApplyPolicy, Cluster, Confirmation, ExpectedHistory, Fencing, Guards, Record, ReleaseWriter,
 };
 use barbless_devcluster::Config;
-use barbless_domain::grant::Scope;
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::release::conflict::Rule;
-use barbless_domain::release::history::{self, Action};
-use barbless_domain::release::{self, Plan, PlanInput, Readiness, Refused, ReleaseAction, Rendered};
+use barbless_package::grant::Scope;
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_release::release::conflict::Rule;
+use barbless_release::release::history::{self, Action};
+use barbless_release::release::{self, Plan, PlanInput, Readiness, Refused, ReleaseAction, Rendered};
 use barbless_template::NoLookup;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -567,7 +567,7 @@ impl TestRelease {
             rollback_of,
             set_aside: None,
             seed: None,
-            patches: &barbless_domain::values::Patches::default(),
+            patches: &barbless_package::values::Patches::default(),
             take_over: self.options.take_over,
             kept_revisions: self.options.kept_revisions,
         };

@@ -132,7 +132,6 @@ pub struct ApplicationSpec {
 
 /// What deleting an Application does to its release.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum DeletionPolicy {
     /// The release is uninstalled, and its PVCs, PersistentVolumes, Namespaces and CRDs are deleted too.
     Delete,

@@ -1,4 +1,4 @@
-//! The schemas of `spec.patches`, `spec.hooks` and `spec.extensions`. `barbless_domain::attachment` reads the entries.
+//! The schemas of `spec.patches`, `spec.hooks` and `spec.extensions`. `barbless_package::attachment` reads the entries.
 
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde_json::{Value, json};

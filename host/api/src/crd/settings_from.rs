@@ -30,7 +30,6 @@ pub struct SettingsReference {
 
 /// A kind that can hold settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum SettingsReferenceKind {
     /// Its values are redacted.
     Secret,

@@ -8,7 +8,6 @@ macro_rules! reasons {
     ($($title:literal { $($code:ident($exit:ident, $meaning:expr $(,)?) $(.$more:ident($text:expr $(,)?))*,)* })*) => {
         /// A reason code, which is also the name of its variant.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        #[non_exhaustive]
         #[expect(missing_docs, reason = "the table has the meaning of each code")]
         pub enum Code { $($($code,)*)* }
 

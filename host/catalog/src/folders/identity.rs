@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
-use barbless_domain::catalogue::{LOCAL, VersionId, metadata};
-use barbless_domain::package::{MANIFEST, Manifest};
 use barbless_engine::bundle::chart;
+use barbless_package::catalogue::{LOCAL, VersionId, metadata};
+use barbless_package::package::{MANIFEST, Manifest};
 
 use super::{FileStamp, file_stamp};
 use crate::image::DOCUMENT_BYTES;

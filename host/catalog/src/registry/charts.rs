@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use barbless_domain::catalogue::chart_index::{Entry, Index};
-use barbless_domain::catalogue::repository::Access;
-use barbless_domain::event::Failure;
-use barbless_domain::reason::Code;
 use barbless_engine::process::blocking;
+use barbless_package::catalogue::chart_index::{Entry, Index};
+use barbless_package::catalogue::repository::Access;
+use barbless_package::failure::Failure;
+use barbless_package::reason::Code;
 use reqwest::{Response, Url};
 use tokio::sync::mpsc;
 

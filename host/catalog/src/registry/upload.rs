@@ -1,7 +1,7 @@
 //! Uploads an image. Each blob goes in one request, since some registries refuse chunks.
 
-use barbless_domain::event::Failure;
-use barbless_domain::reason::Code;
+use barbless_package::failure::Failure;
+use barbless_package::reason::Code;
 use reqwest::{Method, Response, Url, header};
 
 use super::{Registry, Request, SILENCE, odd, shown, text};

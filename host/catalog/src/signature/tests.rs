@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_domain::catalogue::signature::Verification;
+use barbless_package::catalogue::signature::Verification;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use rcgen::{KeyPair, SigningKey as _};
 use serde_json::json;

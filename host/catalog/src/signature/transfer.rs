@@ -1,7 +1,7 @@
 //! Adds signatures to a registry, where cosign finds them, and keeps those that it has.
 
-use barbless_domain::event::Failure;
 use barbless_engine::format::list;
+use barbless_package::failure::Failure;
 use serde_json::{Value, json};
 
 use super::{Signature, index_tag, signature_tag};

@@ -1,12 +1,12 @@
 //! Verifies signatures against the keys and identities of a repository, without any request to Sigstore.
 
-use barbless_domain::catalogue::signature::{
-    BAD_VERIFICATION, SIGNATURE_INVALID, SIGNATURE_MISSING, Verification, simple_signing_names, statement_names,
-};
-use barbless_domain::event::Failure;
 use barbless_engine::format::{list, text_of};
 use barbless_engine::process::blocking;
 use barbless_engine::report::chain;
+use barbless_package::catalogue::signature::{
+    BAD_VERIFICATION, SIGNATURE_INVALID, SIGNATURE_MISSING, Verification, simple_signing_names, statement_names,
+};
+use barbless_package::failure::Failure;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::Value;
 use sigstore_verify::VerificationPolicy;

@@ -1,6 +1,6 @@
 //! Hostile archives.
 
-use barbless_domain::package::PackageSource;
+use barbless_package::package::PackageSource;
 use tar::EntryType::{self, Char, Directory, Fifo, GNULongName, Link, Regular, Symlink, XHeader};
 
 use crate::archive::{pack, unpack, unpack_chart, unpack_within};

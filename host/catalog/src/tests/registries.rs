@@ -6,7 +6,7 @@ use axum::body::Body;
 use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Redirect, Response};
-use barbless_domain::catalogue::repository::{Access, Credentials};
+use barbless_package::catalogue::repository::{Access, Credentials};
 use reqwest::dns::Resolve as _;
 use serde_json::{Value, json};
 

@@ -1,11 +1,11 @@
 //! Computes what an operation writes, and checks it against the live object. Nothing here writes.
 
-use barbless_domain::grant::{self, INSTANCE_LABEL, Scope, policy};
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::json::budget::has_unreadable_part;
-use barbless_domain::limits::OWNERS_PER_OBJECT;
-use barbless_domain::patch_collector::{Action, Propagation, Subresource};
-use barbless_domain::reason::Code;
+use barbless_package::grant::{self, INSTANCE_LABEL, Scope, policy};
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::json::budget::has_unreadable_part;
+use barbless_package::limits::OWNERS_PER_OBJECT;
+use barbless_package::patch_collector::{Action, Propagation, Subresource};
+use barbless_package::reason::Code;
 use serde_json::{Map, Value};
 
 use super::{LIVE_BOUND, Refusal, Work, jq, lost_race, patch, set_version};

@@ -3,7 +3,7 @@
 //! This crate knows no evaluator; whoever calls brings one, and it bounds time and memory. What came out is bounded here
 //! like the result of any other patch, and goes through the same checks.
 
-use barbless_domain::reason::Code;
+use barbless_package::reason::Code;
 use futures::future::BoxFuture;
 use serde_json::Value;
 

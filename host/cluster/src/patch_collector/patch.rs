@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use barbless_domain::json::{DocumentBudget, memory_of};
-use barbless_domain::limits::{JSON_PATCH_STEPS, OBJECT_MEMORY_BYTES};
-use barbless_domain::reason::Code;
+use barbless_package::json::{DocumentBudget, memory_of};
+use barbless_package::limits::{JSON_PATCH_STEPS, OBJECT_MEMORY_BYTES};
+use barbless_package::reason::Code;
 use json_patch::PatchOperation;
 use serde_json::Value;
 

@@ -1,12 +1,12 @@
-//! Checks the operations on one object before any of their run is applied. See [`barbless_domain::patch_collector::precheck`].
+//! Checks the operations on one object before any of their run is applied. See [`barbless_package::patch_collector::precheck`].
 
-use barbless_domain::grant::policy::{hook_manager, is_checked_as_whole};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::outage::is_outage;
-use barbless_domain::patch_collector::precheck::EarlierOperations;
-use barbless_domain::patch_collector::{Action, Operation, OperationResult};
-use barbless_domain::reason::Code;
-use barbless_domain::release::volumes::is_stateful_set;
+use barbless_package::error::outage::is_outage;
+use barbless_package::grant::policy::{hook_manager, is_checked_as_whole};
+use barbless_package::identity::ApplicationId;
+use barbless_package::patch_collector::precheck::EarlierOperations;
+use barbless_package::patch_collector::{Action, Operation, OperationResult};
+use barbless_package::reason::Code;
+use barbless_release::release::volumes::is_stateful_set;
 use serde_json::Value;
 
 use super::{CheckedWrite, Jq, Refusal, Work, reads_object, settle};

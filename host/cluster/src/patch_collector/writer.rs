@@ -4,17 +4,17 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_domain::event::Failure;
-use barbless_domain::gate::AdmittedOperations;
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::grant::policy::hook_manager;
-use barbless_domain::hook::own_writes::ObjectVersion;
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::patch_collector::managers::HookManagers;
-use barbless_domain::patch_collector::precheck::{EarlierOperations, by_object};
-use barbless_domain::patch_collector::{Action, Operation, OperationResult, Subresource};
-use barbless_domain::release::access::ReleaseAccess;
-use barbless_domain::release::rename::Obstacle;
+use barbless_lifecycle::gate::AdmittedOperations;
+use barbless_package::failure::Failure;
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::grant::policy::hook_manager;
+use barbless_package::hook::own_writes::ObjectVersion;
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_package::patch_collector::managers::HookManagers;
+use barbless_package::patch_collector::precheck::{EarlierOperations, by_object};
+use barbless_package::patch_collector::{Action, Operation, OperationResult, Subresource};
+use barbless_release::release::access::ReleaseAccess;
+use barbless_release::release::rename::Obstacle;
 use serde_json::Value;
 
 use crate::former_marks::{is_written_by_hooks, rename_marks};

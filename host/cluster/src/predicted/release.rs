@@ -1,7 +1,7 @@
 //! What the plan of a release would have written, for the hooks that run after it.
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::forecast::{Foreseen, PlannedChange};
+use barbless_package::identity::ObjectRef;
+use barbless_release::release::forecast::{Foreseen, PlannedChange};
 
 use super::writes::encode_string_data;
 use super::{PredictedWrites, Prediction};

@@ -1,7 +1,7 @@
 //! Dry runs of writes to an object that an earlier operation would have created, changed or deleted. The API server still
 //! validates and defaults the result, as far as it can without having stored the earlier write.
 
-use barbless_domain::patch_collector::Subresource;
+use barbless_package::patch_collector::Subresource;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use futures::future::BoxFuture;

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use barbless_domain::application::AttemptProgress;
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::queue::Time;
-use barbless_domain::release::claim_uids::ExpectedClaims;
-use barbless_domain::release::hook_journal::{HookJournal, JournalEntry, ObjectStage, RetryLimit};
-use barbless_domain::release::request::ReleaseRequest;
-use barbless_domain::release::secret_edits::{DeletedSecrets, GeneratedKeys};
-use barbless_domain::release::{Plan, ReleaseStatus};
+use barbless_package::identity::ObjectRef;
+use barbless_package::queue::Time;
+use barbless_release::application::AttemptProgress;
+use barbless_release::release::claim_uids::ExpectedClaims;
+use barbless_release::release::hook_journal::{HookJournal, JournalEntry, ObjectStage, RetryLimit};
+use barbless_release::release::request::ReleaseRequest;
+use barbless_release::release::secret_edits::{DeletedSecrets, GeneratedKeys};
+use barbless_release::release::{Plan, ReleaseStatus};
 use serde_json::{Value, json};
 use tokio::sync::watch;
 

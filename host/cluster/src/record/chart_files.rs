@@ -2,7 +2,7 @@
 
 use std::io::{Read as _, Write as _};
 
-use barbless_domain::json::DocumentBudget;
+use barbless_package::json::DocumentBudget;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::de::DeserializeOwned;

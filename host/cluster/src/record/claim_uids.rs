@@ -1,7 +1,7 @@
 //! Stores the [`ClaimUids`] of a release in its newest record, and compares them with the live PVCs.
 
-use barbless_domain::release::ReleaseObject;
-use barbless_domain::release::claim_uids::{ClaimReview, ClaimUids, has_lasting_claims};
+use barbless_release::release::ReleaseObject;
+use barbless_release::release::claim_uids::{ClaimReview, ClaimUids, has_lasting_claims};
 use jiff::Timestamp;
 use serde_json::json;
 

@@ -1,9 +1,9 @@
 //! Finds out who else has a release name. Creating the first record is what claims a name.
 
-use barbless_domain::application::OtherOwner;
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::release::ReleaseStatus;
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::identity::ApplicationId;
+use barbless_release::application::OtherOwner;
+use barbless_release::release::ReleaseStatus;
 
 use super::{Record, ReleaseStore, rename, suspended};
 use crate::error::Error;

@@ -6,14 +6,14 @@
 use std::collections::BTreeSet;
 use std::io::{Read, Write};
 
-use barbless_domain::grant::{INSTANCE_LABEL, PACKAGE_LABEL};
-use barbless_domain::identity::{ApplicationId, ObjectRef, dns_label};
-use barbless_domain::json::{DocumentBudget, JsonError};
-use barbless_domain::release::history::Owner;
-use barbless_domain::release::{
+use barbless_package::grant::{INSTANCE_LABEL, PACKAGE_LABEL};
+use barbless_package::identity::{ApplicationId, ObjectRef, dns_label};
+use barbless_package::json::{DocumentBudget, JsonError};
+use barbless_package::values::Patches;
+use barbless_release::release::history::Owner;
+use barbless_release::release::{
     DeletePolicy, HelmHook, HookEvent, MAINTENANCE_LABEL, OBJECTS_MAX, ReleaseObject, ReleaseStatus, digest,
 };
-use barbless_domain::values::Patches;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use barbless_domain::grant::{INSTANCE_LABEL, PACKAGE_LABEL};
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::release::{
+use barbless_package::grant::{INSTANCE_LABEL, PACKAGE_LABEL};
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_release::release::{
     APPLICATION_ANNOTATION, Directives, HERITAGE, HERITAGE_LABEL, MAINTENANCE_LABEL, Ownership, ReleaseStatus,
     helm_marks, prune_protection,
 };

@@ -1,7 +1,7 @@
 //! The mark on a release record that its `onFailure` hooks have run.
 
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::release::ReleaseStatus;
+use barbless_package::identity::ApplicationId;
+use barbless_release::release::ReleaseStatus;
 use serde_json::json;
 
 use super::Record;

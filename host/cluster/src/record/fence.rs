@@ -2,9 +2,9 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
-use barbless_domain::release::ReleaseStatus;
-use barbless_domain::release::history::{Refusal, Revision};
-use barbless_domain::release::scope::{BaseRevision, PlanScope, ReleaseOwner};
+use barbless_release::release::ReleaseStatus;
+use barbless_release::release::history::{Refusal, Revision};
+use barbless_release::release::scope::{BaseRevision, PlanScope, ReleaseOwner};
 
 use super::Record;
 

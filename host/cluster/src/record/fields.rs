@@ -4,7 +4,7 @@
 //! Helm still wants it. So its entries of `metadata.managedFields` become ours before the first apply, as client-go does
 //! when an object goes from client-side to server-side apply.
 
-use barbless_domain::identity::ObjectRef;
+use barbless_package::identity::ObjectRef;
 use serde_json::{Map, Value, json};
 
 use crate::Cluster;

@@ -1,8 +1,8 @@
 //! One Secret holds the values of hooks from the run that set them until a release record has them.
 
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::values::unfinished::UnfinishedRun;
-use barbless_domain::values::{HOOK_VALUES_SUFFIX, Patches};
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_package::values::unfinished::UnfinishedRun;
+use barbless_package::values::{HOOK_VALUES_SUFFIX, Patches};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -27,7 +27,7 @@ pub struct UnrecordedValues {
     pub unfinished_runs: Vec<UnfinishedRun>,
     /// The requests for actions whose results are not in the status yet.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub actions: Vec<barbless_domain::action::StoredAction>,
+    pub actions: Vec<barbless_package::hook::action::StoredAction>,
     /// Whether they continue the values of a release. If not, records that are restored later take precedence.
     pub continue_release: bool,
     /// Whether the Secret lacks a valid signature.

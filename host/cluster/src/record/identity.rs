@@ -3,9 +3,9 @@
 //! It is a file of the chart. Helm drops unknown keys from every record that it rewrites, but keeps the chart and copies it in
 //! a rollback.
 
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::release::{ReleaseIdentity, ReleaseObject, ReleaseStatus};
-use barbless_domain::values::Patches;
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::values::Patches;
+use barbless_release::release::{ReleaseIdentity, ReleaseObject, ReleaseStatus};
 use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::release::ReleaseStatus;
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::identity::ApplicationId;
+use barbless_release::release::ReleaseStatus;
 use serde_json::Value;
 
 use super::{Record, codec, store};

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::release::Plan;
-use barbless_domain::release::helm_marks::RELEASE_NAME;
+use barbless_package::identity::ApplicationId;
+use barbless_release::release::Plan;
+use barbless_release::release::helm_marks::RELEASE_NAME;
 use serde_json::Value;
 
 use super::helm_marks;

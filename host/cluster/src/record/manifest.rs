@@ -4,8 +4,8 @@
 //! quotes only where nobody can take it for anything else, and is a block of lines only where no reader trims anything.
 //! What we write comes back as exactly the same JSON.
 
-use barbless_domain::json::{BudgetExceeded, DocumentBudget, memory_of};
-use barbless_domain::release::OBJECTS_MAX;
+use barbless_package::json::{BudgetExceeded, DocumentBudget, memory_of};
+use barbless_release::release::OBJECTS_MAX;
 use serde_json::{Map, Value};
 
 use crate::limits::{MANIFEST_DEPTH, MANIFEST_STACK};

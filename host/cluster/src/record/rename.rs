@@ -5,12 +5,12 @@
 
 use std::collections::BTreeSet;
 
-use barbless_domain::event::Failure;
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::release::rename::{Obstacle, Rename};
-use barbless_domain::release::scope;
-use barbless_domain::values::Patches;
+use barbless_package::failure::Failure;
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::identity::ApplicationId;
+use barbless_package::values::Patches;
+use barbless_release::release::rename::{Obstacle, Rename};
+use barbless_release::release::scope;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};

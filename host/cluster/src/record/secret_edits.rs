@@ -1,9 +1,9 @@
 //! Stores the [`SecretEdits`] of a release in its newest record.
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::ReleaseStatus;
-use barbless_domain::release::hook_journal::HookJournal;
-use barbless_domain::release::secret_edits::{SecretEdits, WrittenSecrets};
+use barbless_package::identity::ObjectRef;
+use barbless_release::release::ReleaseStatus;
+use barbless_release::release::hook_journal::HookJournal;
+use barbless_release::release::secret_edits::{SecretEdits, WrittenSecrets};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 

@@ -5,8 +5,8 @@
 
 use std::fmt;
 
-use barbless_domain::grant::policy::RECORD_KEY_SECRET;
-use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_package::grant::policy::RECORD_KEY_SECRET;
+use barbless_package::identity::{ApplicationId, ObjectRef};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use futures::StreamExt as _;

@@ -1,6 +1,6 @@
 //! A Secret beside the release records that holds one signed document.
 
-use barbless_domain::identity::{ApplicationId, ObjectRef};
+use barbless_package::identity::{ApplicationId, ObjectRef};
 use serde_json::{Value, json};
 
 use super::{RecordKey, chart_files, store};

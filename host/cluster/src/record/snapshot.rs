@@ -1,7 +1,7 @@
 //! Reads the records of a release. Several questions can share one request for each place where records can be.
 
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::identity::ApplicationId;
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::identity::ApplicationId;
 use serde_json::Value;
 use tokio::sync::OnceCell;
 

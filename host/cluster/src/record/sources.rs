@@ -2,8 +2,8 @@
 //!
 //! An adoption moves them into Secrets of the release's namespace one by one, so after an interruption they are in two places.
 
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
+use barbless_package::identity::ApplicationId;
+use barbless_package::reason::Code;
 use serde_json::Value;
 
 use super::store::Stored;

@@ -3,14 +3,14 @@
 //! A revision under way belongs to one process. Each of its writes says so and is refused once another process took it
 //! for dead: both would otherwise believe that they apply the release.
 
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::json::DocumentBudget;
-use barbless_domain::patch_collector::Propagation;
-use barbless_domain::reason::Code;
-use barbless_domain::release::ReleaseStatus;
-use barbless_domain::release::history::{Owner, Refusal, Revision, RevisionObjects, is_needed};
-use barbless_domain::request::KEEP_SECRETS;
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::json::DocumentBudget;
+use barbless_package::patch_collector::Propagation;
+use barbless_package::reason::Code;
+use barbless_package::request::KEEP_SECRETS;
+use barbless_release::release::ReleaseStatus;
+use barbless_release::release::history::{Owner, Refusal, Revision, RevisionObjects, is_needed};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;

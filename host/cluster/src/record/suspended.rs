@@ -1,10 +1,10 @@
 //! A suspended application or disabled module has no release records, and neither has a deleted one that left a PVC. One
 //! Secret holds what they need to resume.
 
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::release::kept_data::KeptData;
-use barbless_domain::release::{ReleaseIdentity, ReleaseStatus, data_loss};
-use barbless_domain::values::Patches;
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_package::values::Patches;
+use barbless_release::release::kept_data::KeptData;
+use barbless_release::release::{ReleaseIdentity, ReleaseStatus, data_loss};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -24,7 +24,6 @@ const SAVED_BY: &str = "packages.deckhouse.io/saved-by";
 /// What outlives the records of a suspended release.
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct SuspendedRelease {
     /// Its identity.
     #[serde(flatten)]

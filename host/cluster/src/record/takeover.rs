@@ -9,10 +9,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use barbless_domain::grant::{INSTANCE_LABEL, PACKAGE_LABEL};
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::release::helm_marks::{MANAGED_BY, RELEASE_NAME, RELEASE_NAMESPACE};
-use barbless_domain::release::{Directives, InventoryItem, Ownership, Plan};
+use barbless_package::grant::{INSTANCE_LABEL, PACKAGE_LABEL};
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_release::release::helm_marks::{MANAGED_BY, RELEASE_NAME, RELEASE_NAMESPACE};
+use barbless_release::release::{Directives, InventoryItem, Ownership, Plan};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
@@ -233,7 +233,7 @@ impl Cluster {
         let resource = self.resolve(&original.gvk).await?;
         let at = Target { resource: &resource, object: &original };
         let uid = metadata(holder, "uid");
-        self.delete_in(&at, barbless_domain::patch_collector::Propagation::Background, uid).await?;
+        self.delete_in(&at, barbless_package::patch_collector::Propagation::Background, uid).await?;
         Ok(())
     }
 }

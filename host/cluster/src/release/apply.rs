@@ -2,13 +2,13 @@
 
 use std::borrow::Cow;
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::reason::Code;
-use barbless_domain::release::conflict::{self, Settled};
-use barbless_domain::release::is_kept;
-use barbless_domain::release::spec::is_create_only;
-use barbless_domain::release::string_data::with_edited_keys_as_data;
-use barbless_domain::release::{
+use barbless_package::identity::ObjectRef;
+use barbless_package::reason::Code;
+use barbless_release::release::conflict::{self, Settled};
+use barbless_release::release::is_kept;
+use barbless_release::release::spec::is_create_only;
+use barbless_release::release::string_data::with_edited_keys_as_data;
+use barbless_release::release::{
     DeletePolicy, Directives, HookEvent, Outcome, Phase, ReleaseObject, ResourcePolicy, StepId, changes_nothing,
     check_definition, is_permanent, maintenance, repair, secret_edits, stale, volumes, without_foreign_conversion,
 };

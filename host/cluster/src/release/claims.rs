@@ -2,7 +2,7 @@
 //!
 //! <https://kubernetes.io/docs/concepts/storage/storage-classes/#volume-binding-mode>
 
-use barbless_domain::identity::{Gvk, ObjectRef};
+use barbless_package::identity::{Gvk, ObjectRef};
 use serde_json::Value;
 
 use crate::Cluster;

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::release::Plan;
-use barbless_domain::release::data_loss::{
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_release::release::Plan;
+use barbless_release::release::data_loss::{
     Candidate, candidates, claim_ordinal, deletes_claims, holds_data, lost_ordinals, may_own_claims, names_owner,
 };
-use barbless_domain::release::volumes::may_be_resized;
+use barbless_release::release::volumes::may_be_resized;
 use serde_json::Value;
 
 use super::{is_immutable, owner_before_deletion};

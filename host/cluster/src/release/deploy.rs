@@ -3,10 +3,10 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::release::hook_journal::HookJournal;
-use barbless_domain::release::spec::is_create_only;
-use barbless_domain::release::{Plan, ReleaseIdentity, ReleaseStatus, history};
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_release::release::hook_journal::HookJournal;
+use barbless_release::release::spec::is_create_only;
+use barbless_release::release::{Plan, ReleaseIdentity, ReleaseStatus, history};
 use jiff::Timestamp;
 use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::patch_collector::Propagation;
-use barbless_domain::queue::Time;
-use barbless_domain::release::earlier_run::{Decision, Obstacle, Relation, RetryBudget, RunState, Sighting};
-use barbless_domain::release::hook_journal::{HookStart, JournalEntry};
-use barbless_domain::release::{DeletePolicy, HelmHook, HookEvent};
+use barbless_package::identity::ObjectRef;
+use barbless_package::patch_collector::Propagation;
+use barbless_package::queue::Time;
+use barbless_release::release::earlier_run::{Decision, Obstacle, Relation, RetryBudget, RunState, Sighting};
+use barbless_release::release::hook_journal::{HookStart, JournalEntry};
+use barbless_release::release::{DeletePolicy, HelmHook, HookEvent};
 use futures::StreamExt as _;
 use jiff::Timestamp;
 use serde_json::Value;

@@ -2,16 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::limits::{TIMEOUT_NAMES, TRACKING_INTERVAL};
-use barbless_domain::outage::is_outage;
-use barbless_domain::release::conflict::{own_rules, take_object};
-use barbless_domain::release::earlier_run::Relation;
-use barbless_domain::release::hook_journal::HookStart;
-use barbless_domain::release::hook_journal::ObjectStage;
-use barbless_domain::release::secret_edits::unchanged_keys;
-use barbless_domain::release::tracking::Tracking;
-use barbless_domain::release::{
+use barbless_package::error::outage::is_outage;
+use barbless_package::identity::ObjectRef;
+use barbless_package::limits::{TIMEOUT_NAMES, TRACKING_INTERVAL};
+use barbless_release::release::conflict::{own_rules, take_object};
+use barbless_release::release::earlier_run::Relation;
+use barbless_release::release::hook_journal::HookStart;
+use barbless_release::release::hook_journal::ObjectStage;
+use barbless_release::release::secret_edits::unchanged_keys;
+use barbless_release::release::tracking::Tracking;
+use barbless_release::release::{
     DeleteCause, Directives, Execution, HelmHook, HookEvent, Outcome, Plan, Readiness, ReleaseAction, Step, StepId,
     StepState, Work,
 };

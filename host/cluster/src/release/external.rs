@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use barbless_domain::grant::Scope;
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::release::{External, Outcome, StepId};
+use barbless_package::grant::Scope;
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_release::release::{External, Outcome, StepId};
 
 use super::waiter::Goal;
 use super::{Ended, ReleaseError, Run};

@@ -1,6 +1,6 @@
 //! Gives the Job of a Helm hook its `ttlSecondsAfterFinished`, once the release record has its result.
 
-use barbless_domain::release::hook_journal::{HookJournal, JournalEntry};
+use barbless_release::release::hook_journal::{HookJournal, JournalEntry};
 use serde_json::json;
 
 use super::waiter::{Verdict, outcome};

@@ -1,7 +1,7 @@
 //! Follows a Job or Pod that an earlier attempt has started as a Helm hook.
 
-use barbless_domain::hook::LabelSelector;
-use barbless_domain::identity::{Gvk, ObjectRef};
+use barbless_package::hook::LabelSelector;
+use barbless_package::identity::{Gvk, ObjectRef};
 use futures::StreamExt as _;
 use futures::stream::{BoxStream, select_all};
 use serde_json::Value;

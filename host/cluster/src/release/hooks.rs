@@ -1,9 +1,9 @@
 //! Applies the objects of Helm hooks.
 
-use barbless_domain::grant::Scope;
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::hook_journal::ttl_of;
-use barbless_domain::release::{
+use barbless_package::grant::Scope;
+use barbless_package::identity::ObjectRef;
+use barbless_release::release::hook_journal::ttl_of;
+use barbless_release::release::{
     DeletePolicy, Directives, HelmHook, HookEvent, Ownership, ReleaseAction, StepId, belongs_to_host, is_kept,
     is_permanent,
 };

@@ -3,10 +3,10 @@
 //! As with Helm, a user imports an object by giving it the release's marks with kubectl, or by `--take-ownership`. The flag takes
 //! unmarked objects only with the user's own credentials: an operator must not write what its tenant could not.
 
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::release::helm_marks::RELEASE_NAME;
-use barbless_domain::release::{APPLICATION_ANNOTATION, CREATOR_ANNOTATION, belongs_to_host};
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_release::release::helm_marks::RELEASE_NAME;
+use barbless_release::release::{APPLICATION_ANNOTATION, CREATOR_ANNOTATION, belongs_to_host};
 use serde_json::Value;
 
 use crate::application::USER_MANAGER;

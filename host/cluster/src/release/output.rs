@@ -3,8 +3,8 @@
 //! That goes only to the log of this process. A failure is copied into the status and into Events, whose readers need no access
 //! to container logs.
 
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::release::{last_words, shows_output_of_failure, speakers};
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_release::release::{last_words, shows_output_of_failure, speakers};
 use serde_json::Value;
 
 use super::Run;

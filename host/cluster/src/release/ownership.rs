@@ -3,11 +3,11 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use barbless_domain::grant::{INSTANCE_LABEL, other_owner};
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::release::helm_marks::{MANAGED_BY, RELEASE_NAME, RELEASE_NAMESPACE, are_on};
-use barbless_domain::release::spec::is_create_only;
-use barbless_domain::release::{
+use barbless_package::grant::{INSTANCE_LABEL, other_owner};
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_release::release::helm_marks::{MANAGED_BY, RELEASE_NAME, RELEASE_NAMESPACE, are_on};
+use barbless_release::release::spec::is_create_only;
+use barbless_release::release::{
     APPLICATION_ANNOTATION, CREATOR_ANNOTATION, Directives, Ownership, belongs_to_host, defined_by,
 };
 use serde_json::Value;

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::json::{Selector, SelectorMatch};
-use barbless_domain::release::Directives;
-use barbless_domain::release::{PodFailures, failures_allowed};
+use barbless_package::identity::ObjectRef;
+use barbless_package::json::{Selector, SelectorMatch};
+use barbless_release::release::Directives;
+use barbless_release::release::{PodFailures, failures_allowed};
 use serde_json::Value;
 
 use crate::request::{label, metadata};
@@ -218,7 +218,7 @@ pub(super) fn troubles(workload: &ObjectRef, pod: &Value) -> Vec<PodTrouble> {
 
 #[cfg(test)]
 mod tests {
-    use barbless_domain::identity::Gvk;
+    use barbless_package::identity::Gvk;
     use serde_json::json;
 
     use super::*;

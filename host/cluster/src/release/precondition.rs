@@ -1,7 +1,7 @@
 //! Ties an apply to the object whose ownership was checked. Minutes can pass between the check and the apply.
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::{check_definition, is_permanent};
+use barbless_package::identity::ObjectRef;
+use barbless_release::release::{check_definition, is_permanent};
 use serde_json::Value;
 
 use super::{Foreign, ReleaseError, Run, claimed_by, foreign_owner, must_be_ours};

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::release::prune_protection::{PATCH_MANAGER, PruneProtection};
-use barbless_domain::release::volumes::is_stateful_set;
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_release::release::prune_protection::{PATCH_MANAGER, PruneProtection};
+use barbless_release::release::volumes::is_stateful_set;
 use serde_json::Value;
 
 use super::other_release;

@@ -3,15 +3,15 @@
 
 use std::collections::BTreeSet;
 
-use barbless_domain::event::Failure;
-use barbless_domain::gitops::INSTANCE_LABEL;
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::reason::Code;
-use barbless_domain::release::ReleaseObject;
-use barbless_domain::release::claims::{belongs_to_set, has_ordinal, may_be_of_deleted_set};
-use barbless_domain::release::data_loss::claim_ordinal;
-use barbless_domain::release::prune_protection::{PruneProtection, claim_labels};
-use barbless_domain::release::volumes::is_stateful_set;
+use barbless_package::failure::Failure;
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_package::manifest::gitops::INSTANCE_LABEL;
+use barbless_package::reason::Code;
+use barbless_release::release::ReleaseObject;
+use barbless_release::release::claims::{belongs_to_set, has_ordinal, may_be_of_deleted_set};
+use barbless_release::release::data_loss::claim_ordinal;
+use barbless_release::release::prune_protection::{PruneProtection, claim_labels};
+use barbless_release::release::volumes::is_stateful_set;
 use serde_json::Value;
 
 use super::resize::core_kind;

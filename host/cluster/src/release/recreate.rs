@@ -1,8 +1,8 @@
 //! Recreates a missing object of a deployed revision, without a new revision.
 
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::release::prune_protection::PruneProtection;
-use barbless_domain::release::{Directives, ReleaseObject, ResourcePolicy};
+use barbless_package::identity::ApplicationId;
+use barbless_release::release::prune_protection::PruneProtection;
+use barbless_release::release::{Directives, ReleaseObject, ResourcePolicy};
 use serde_json::Value;
 
 use super::precondition::only_over;

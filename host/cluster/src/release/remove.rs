@@ -1,9 +1,9 @@
 //! Deletes single objects.
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::patch_collector::Propagation;
-use barbless_domain::release::volumes::is_stateful_set;
-use barbless_domain::release::{Directives, Outcome, StepId, is_kept, is_permanent, why_kept};
+use barbless_package::identity::ObjectRef;
+use barbless_package::patch_collector::Propagation;
+use barbless_release::release::volumes::is_stateful_set;
+use barbless_release::release::{Directives, Outcome, StepId, is_kept, is_permanent, why_kept};
 use serde_json::Value;
 
 use super::deploy::Moment;
@@ -137,7 +137,7 @@ impl Run<'_> {
         }
         let propagation = Directives::of(live).propagation.unwrap_or(Propagation::Background);
         let failed = |why: String| ReleaseError::ObjectFailed { target: Box::new(target.clone()), why };
-        if is_kept(live) && Directives::of(live).ownership == barbless_domain::release::Ownership::Release {
+        if is_kept(live) && Directives::of(live).ownership == barbless_release::release::Ownership::Release {
             return Err(failed("it must be recreated, and its resource policy keeps it".to_owned()));
         }
         if self.plan.objects.iter().any(|it| it.target == *target) {

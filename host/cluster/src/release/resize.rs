@@ -5,12 +5,12 @@
 
 use std::time::Duration;
 
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::patch_collector::Propagation;
-use barbless_domain::release::conflict::{self, Rule, Settled};
-use barbless_domain::release::forecast::{Foreseen, PlannedChange, Role};
-use barbless_domain::release::volumes::{self, ReplacedSet};
-use barbless_domain::release::{Directives, Plan, ReleaseObject, StepId, claims, stale};
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::patch_collector::Propagation;
+use barbless_release::release::conflict::{self, Rule, Settled};
+use barbless_release::release::forecast::{Foreseen, PlannedChange, Role};
+use barbless_release::release::volumes::{self, ReplacedSet};
+use barbless_release::release::{Directives, Plan, ReleaseObject, StepId, claims, stale};
 use serde_json::{Value, json};
 
 use super::apply::INITIAL_MANAGER;

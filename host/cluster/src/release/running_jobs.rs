@@ -1,7 +1,7 @@
 //! Waits for the Jobs of a release that a change would cut off. Those of Helm hooks are in `earlier_hooks`.
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::{StepId, is_kept};
+use barbless_package::identity::ObjectRef;
+use barbless_release::release::{StepId, is_kept};
 use serde_json::Value;
 
 use super::pods::runs_container;

@@ -7,12 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::hook::LabelSelector;
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::json::Selector;
-use barbless_domain::reason::Code;
-use barbless_domain::release::{Readiness, StepId, earlier_failure};
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::hook::LabelSelector;
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::json::Selector;
+use barbless_package::reason::Code;
+use barbless_release::release::{Readiness, StepId, earlier_failure};
 use futures::StreamExt;
 use futures::stream::{BoxStream, SelectAll};
 use serde_json::Value;

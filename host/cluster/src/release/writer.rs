@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::prune_protection::PruneProtection;
+use barbless_package::identity::ObjectRef;
+use barbless_release::release::prune_protection::PruneProtection;
 use serde_json::Value;
 
 use super::UnownedObjects;

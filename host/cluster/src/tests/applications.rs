@@ -1,8 +1,8 @@
 use std::time::Duration;
 
-use barbless_domain::pipeline::DeletionStep;
-use barbless_domain::release::tracking::{OperationStatus, OperationType, TrackedOperation, Tracking};
-use barbless_domain::request::{FIELD_CONFLICTS, RETRY, ROLLBACK_TO, TAKE_OVER};
+use barbless_lifecycle::pipeline::DeletionStep;
+use barbless_package::request::{FIELD_CONFLICTS, RETRY, ROLLBACK_TO, TAKE_OVER};
+use barbless_release::release::tracking::{OperationStatus, OperationType, TrackedOperation, Tracking};
 use futures::StreamExt;
 use jiff::Timestamp;
 use serde_json::json;
@@ -140,7 +140,7 @@ async fn applications_are_watched_with_what_they_want() {
     let ApplicationEvent::Malformed(bad) = next().await else { panic!("not malformed") };
     assert_eq!((bad.name.as_str(), bad.reason), ("a-name-that-is-much-too-long", "BadName"));
     // It is told so where its user looks.
-    let refusal = barbless_domain::status::refused(bad.generation, &bad.failure());
+    let refusal = barbless_lifecycle::status::refused(bad.generation, &bad.failure());
     let at = (bad.namespace.as_str(), bad.name.as_str());
     assert!(cluster.write_refusal(at, &refusal, Timestamp::now()).await.expect("written"));
     assert!(!cluster.write_refusal(at, &refusal, Timestamp::now()).await.expect("there already"));

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::ReleaseAction;
+use barbless_package::identity::ObjectRef;
+use barbless_release::release::ReleaseAction;
 use serde_json::{Value, json};
 
 use super::{config_map, options, plan_for, plan_with, reference, removal_of, start, start_fast};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use barbless_domain::release::tracking::{OperationStatus, OperationType, Tracking};
+use barbless_release::release::tracking::{OperationStatus, OperationType, Tracking};
 use serde_json::{Value, json};
 
 use super::{drain, options, plan_for, reference, start, start_fast};

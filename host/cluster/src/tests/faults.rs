@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use barbless_domain::patch_collector::{Action, Operation, OperationResult, Propagation};
+use barbless_package::patch_collector::{Action, Operation, OperationResult, Propagation};
 use futures::StreamExt;
 use http::{Request, Response, StatusCode};
 use kube::client::Body;

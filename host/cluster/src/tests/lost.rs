@@ -1,7 +1,7 @@
 //! Answers that were lost, and servers that are busy: what was asked for is done, and done once.
 
 use barbless_devcluster::{Effect, Fault, Scope};
-use barbless_domain::patch_collector::OperationResult;
+use barbless_package::patch_collector::OperationResult;
 
 use super::*;
 
@@ -186,11 +186,11 @@ async fn a_record_is_begun_and_ended_though_answers_are_lost() {
     let now = jiff::Timestamp::now();
     devcluster.inject(lost_answer(0));
     let settings = json!({});
-    let action = barbless_domain::release::history::Action::Install;
+    let action = barbless_release::release::history::Action::Install;
     let new = crate::NewRevision { action, ..records::revision(&plan, &settings, "me", now) };
     let mut record = cluster.begin_release(&app(), new).await.expect("begun");
     devcluster.inject(lost_answer(0));
-    let deployed = barbless_domain::release::ReleaseStatus::Deployed;
+    let deployed = barbless_release::release::ReleaseStatus::Deployed;
     cluster.finish_release(&mut record, deployed, "done", now).await.expect("ended");
     let stored = cluster.latest_release(&app()).await.expect("an answer").expect("a release");
     assert_eq!((stored.revision, stored.status), (1, deployed));

@@ -1,6 +1,6 @@
 //! Releases of a module, beside the application of the same name and namespace.
 
-use barbless_domain::release::history::Action;
+use barbless_release::release::history::Action;
 
 use super::ownership::{carry_out, noted};
 use super::records::{now, revision};
@@ -89,7 +89,7 @@ async fn a_definition_is_updated_by_its_module_only() {
     let define = async |id: ApplicationId, description: &str| {
         let plan = plan_as(&id, &cluster, ReleaseAction::Install, Vec::new(), vec![definition(description)], &[]).await;
         let (mut options, _progress) = options(Duration::from_secs(60));
-        options.rules = barbless_domain::release::conflict::take_all(&plan.definitions);
+        options.rules = barbless_release::release::conflict::take_all(&plan.definitions);
         cluster.apply_release(&plan, &options).await.map_err(|error| error.chain())
     };
     let target = ObjectRef::of(&cluster.put(definition("by hand")).await).expect("an object");

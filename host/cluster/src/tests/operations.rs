@@ -1,4 +1,4 @@
-use barbless_domain::patch_collector::{Action, Operation, OperationResult, Propagation, Subresource};
+use barbless_package::patch_collector::{Action, Operation, OperationResult, Propagation, Subresource};
 use serde_json::{Value, json};
 
 use super::{SetsK, app, config_map, reference, start};
@@ -306,7 +306,7 @@ async fn a_merge_patch_of_an_object_that_a_watch_just_showed_needs_no_read() {
 
 #[tokio::test]
 async fn a_stale_watched_copy_decides_nothing() {
-    let foreign = json!({"metadata": {"labels": {barbless_domain::grant::INSTANCE_LABEL: "other"}}});
+    let foreign = json!({"metadata": {"labels": {barbless_package::grant::INSTANCE_LABEL: "other"}}});
     for (meanwhile, patch, result, expected) in [
         (json!({"data": {"new": "y"}}), json!({"k": "x"}), "Done", json!({"k": "x", "new": "y"})),
         (json!({"data": {"k": "new"}}), json!({"k": "seen"}), "Done", json!({"k": "seen"})),
@@ -357,7 +357,7 @@ async fn an_object_that_is_too_costly_to_parse_is_neither_changed_nor_deleted() 
 #[tokio::test]
 async fn an_object_with_a_part_that_was_not_read_is_not_patched() {
     let (_devcluster, cluster) = start(false).await;
-    cluster.put(config_map("c", json!({"k": barbless_domain::json::budget::UNREADABLE}))).await;
+    cluster.put(config_map("c", json!({"k": barbless_package::json::budget::UNREADABLE}))).await;
     let result = perform(&cluster, &operation(Action::MergePatch { patch: json!({"data": {"more": "x"}}) })).await;
     assert_eq!(reason(&result), "PatchTooLarge");
 }

@@ -1,6 +1,6 @@
 //! A release neither deletes nor adopts what it did not create.
 
-use barbless_domain::grant::INSTANCE_LABEL;
+use barbless_package::grant::INSTANCE_LABEL;
 
 use super::*;
 
@@ -83,13 +83,13 @@ async fn an_object_of_anyone_is_made_anew_by_the_release_that_created_it() {
 
 #[test]
 fn helms_marks_allow_no_deletion_outside_the_namespace() {
-    let application = barbless_domain::identity::ApplicationId::new("shop", "web").unwrap();
+    let application = barbless_package::identity::ApplicationId::new("shop", "web").unwrap();
     for (namespace, is_deleted) in [("shop", true), ("kube-system", false), ("", false)] {
         let live = serde_json::json!({"apiVersion": "example.com/v1", "kind": "Kite", "metadata": {
             "name": "a", "namespace": namespace, "labels": {"app.kubernetes.io/managed-by": "Helm"},
             "annotations": {"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "shop"},
         }});
-        let target = barbless_domain::identity::ObjectRef::of(&live).unwrap();
+        let target = barbless_package::identity::ObjectRef::of(&live).unwrap();
         assert_eq!(crate::release::foreign_owner(&application, &target, &live, true), None);
         assert_eq!(
             crate::release::owner_before_deletion(&application, &[].into(), &target, &live).is_none(),
@@ -101,7 +101,7 @@ fn helms_marks_allow_no_deletion_outside_the_namespace() {
 #[test]
 fn only_an_object_with_the_marks_of_the_release_is_deleted() {
     const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
-    let application = barbless_domain::identity::ApplicationId::new("shop", "web").unwrap();
+    let application = barbless_package::identity::ApplicationId::new("shop", "web").unwrap();
     let of_helm = json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "shop"});
     for (labels, annotations, is_deleted) in [
         (json!({}), json!({}), false),
@@ -113,7 +113,7 @@ fn only_an_object_with_the_marks_of_the_release_is_deleted() {
     ] {
         let metadata = json!({"name": "data", "namespace": "shop", "labels": labels, "annotations": annotations});
         let live = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata});
-        let target = barbless_domain::identity::ObjectRef::of(&live).unwrap();
+        let target = barbless_package::identity::ObjectRef::of(&live).unwrap();
         let owner = crate::release::owner_before_deletion(&application, &[].into(), &target, &live);
         assert_eq!(owner.is_none(), is_deleted, "{live}");
     }
@@ -121,13 +121,13 @@ fn only_an_object_with_the_marks_of_the_release_is_deleted() {
 
 #[test]
 fn the_label_alone_is_not_enough_for_an_object_that_was_applied_with_helms_marks() {
-    let application = barbless_domain::identity::ApplicationId::new("shop", "web").unwrap();
+    let application = barbless_package::identity::ApplicationId::new("shop", "web").unwrap();
     let applied = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {
         "name": "data", "namespace": "shop", "labels": {INSTANCE_LABEL: "web", "app.kubernetes.io/managed-by": "Helm"},
         "annotations": {"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": "shop"},
     }});
-    let inventory = barbless_domain::release::InventoryItem::of_objects([&applied]);
-    let marked = barbless_domain::release::InventoryItem::marked(&inventory);
+    let inventory = barbless_release::release::InventoryItem::of_objects([&applied]);
+    let marked = barbless_release::release::InventoryItem::marked(&inventory);
     for (member, key, is_deleted) in [
         ("labels", "other", true),
         ("labels", INSTANCE_LABEL, true),

@@ -1,7 +1,7 @@
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::patch_collector::{Action, Operation, OperationResult, Propagation};
-use barbless_domain::release::InventoryItem;
-use barbless_domain::release::conflict::{self, Settlement};
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::patch_collector::{Action, Operation, OperationResult, Propagation};
+use barbless_release::release::InventoryItem;
+use barbless_release::release::conflict::{self, Settlement};
 use serde_json::{Value, json};
 
 use super::{SetsK, app, config_map, plan_for, reference, start};
@@ -182,7 +182,7 @@ async fn operations_of_hooks_are_foreseen_with_what_they_change() {
     let target = reference("v1", "ConfigMap", "", "c");
     cluster.put(config_map("c", json!({"a": "1"}))).await;
     let dry = Cluster::new(harmless(cluster.client().clone()));
-    let foresee = async |target: &barbless_domain::identity::ObjectRef, action| {
+    let foresee = async |target: &barbless_package::identity::ObjectRef, action| {
         let operation = Operation {
             target: target.clone(),
             action,

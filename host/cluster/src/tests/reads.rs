@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use barbless_devcluster::DevCluster;
-use barbless_domain::release::changes_nothing;
+use barbless_release::release::changes_nothing;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use tower::ServiceExt as _;
@@ -27,7 +27,7 @@ async fn apply(
     objects: Vec<Value>,
     previous: Vec<Value>,
 ) -> (Result<Applied, ReleaseError>, BTreeMap<String, u64>) {
-    let previous = barbless_domain::release::InventoryItem::of_objects(&previous);
+    let previous = barbless_release::release::InventoryItem::of_objects(&previous);
     let plan = plan_for(cluster, objects, &previous).await;
     let before = devcluster.requests();
     let applied = cluster.apply_release(&plan, &options(SOON).0).await;
@@ -325,7 +325,7 @@ fn what_is_not_sent_would_have_changed_nothing() {
         };
         let second = named(second.filter(|second| second["kind"] == first["kind"]).unwrap_or_else(|| first.clone()));
         let first = named(first);
-        let target = barbless_domain::identity::ObjectRef::of(&first).expect("a reference");
+        let target = barbless_package::identity::ObjectRef::of(&first).expect("a reference");
         runtime.block_on(async {
             let resource = cluster.resolve(&target.gvk).await.expect("served");
             let at = Target { resource: &resource, object: &target };

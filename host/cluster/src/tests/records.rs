@@ -1,9 +1,9 @@
 //! Records in the cluster: what Helm reads, the lock, the limits of history and size.
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::history::Action;
-use barbless_domain::release::{HookEvent, Plan, PlanInput, ReleaseAction, ReleaseStatus, Rendered, plan};
-use barbless_domain::values::Patches;
+use barbless_package::identity::ObjectRef;
+use barbless_package::values::Patches;
+use barbless_release::release::history::Action;
+use barbless_release::release::{HookEvent, Plan, PlanInput, ReleaseAction, ReleaseStatus, Rendered, plan};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::{SignedDuration, Timestamp};
@@ -362,7 +362,7 @@ fn rolled_back(record: &Record) -> Plan {
         maintenance: false,
         skip_hooks: false,
     };
-    plan(input, |_| Some(barbless_domain::grant::Scope::Namespaced), |_| false).expect("a plan")
+    plan(input, |_| Some(barbless_package::grant::Scope::Namespaced), |_| false).expect("a plan")
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::release::{HelmHook, HookEvent, InventoryItem};
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_release::release::{HelmHook, HookEvent, InventoryItem};
 use serde_json::{Value, json};
 
 use super::{app, config_map, drain, gvk, options, plan_for, reference, removal, removal_of, start};
@@ -41,7 +41,7 @@ fn forged_item(target: ObjectRef) -> InventoryItem {
     }
 }
 
-fn names(targets: &[barbless_domain::identity::ObjectRef]) -> Vec<&str> {
+fn names(targets: &[barbless_package::identity::ObjectRef]) -> Vec<&str> {
     targets.iter().map(|target| target.name.as_str()).collect()
 }
 
@@ -521,7 +521,7 @@ async fn resource_policies_are_heeded() {
 
 #[tokio::test]
 async fn conflicts_are_settled_by_rules_field_by_field() {
-    use barbless_domain::release::conflict::{Rule, Settlement};
+    use barbless_release::release::conflict::{Rule, Settlement};
     let (_devcluster, cluster) = start(false).await;
     let (mut options, _events) = options(SOON);
     let first = plan_for(&cluster, vec![plain("c", json!({"a": "1", "b": "1"}))], &[]).await;

@@ -2,8 +2,8 @@
 
 use std::io::Write as _;
 
-use barbless_domain::release::ReleaseStatus;
-use barbless_domain::release::history::Action;
+use barbless_release::release::ReleaseStatus;
+use barbless_release::release::history::Action;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
@@ -76,7 +76,7 @@ async fn a_release_of_helm_is_left_alone_unless_asked_for() {
         let refused = begin(&cluster, false).await.expect_err("it is of Helm");
         assert_eq!(refused.reason(), "ReleaseOfHelm");
         assert_eq!(refused.to_string(), "release demo.web belongs to Helm, which has revision 3 of it");
-        assert!(refused.hint().is_some_and(|hint| hint.contains(barbless_domain::request::TAKE_OVER)));
+        assert!(refused.hint().is_some_and(|hint| hint.contains(barbless_package::request::TAKE_OVER)));
         let writes = |requests: &std::collections::BTreeMap<String, u64>| {
             ["create", "update", "patch", "delete"].map(|verb| requests.get(verb).copied())
         };
@@ -90,10 +90,10 @@ async fn a_release_of_helm_is_left_alone_unless_asked_for() {
 }
 
 impl Cluster {
-    async fn delete_secret_for_test(&self, target: &barbless_domain::identity::ObjectRef) {
+    async fn delete_secret_for_test(&self, target: &barbless_package::identity::ObjectRef) {
         let resource = self.resolve(&target.gvk).await.expect("a served kind");
         let at = Target { resource: &resource, object: target };
-        self.delete_in(&at, barbless_domain::patch_collector::Propagation::Background, None).await.expect("deleted");
+        self.delete_in(&at, barbless_package::patch_collector::Propagation::Background, None).await.expect("deleted");
     }
 }
 
@@ -305,7 +305,7 @@ async fn what_hooks_of_helm_left_becomes_ours() {
         let (_devcluster, cluster) = start(true).await;
         let mut uids = Vec::new();
         for object in hooks("old") {
-            let target = barbless_domain::identity::ObjectRef::of(&object).expect("a reference");
+            let target = barbless_package::identity::ObjectRef::of(&object).expect("a reference");
             let resource = cluster.resolve(&target.gvk).await.expect("served");
             let at = Target { resource: &resource, object: &target };
             let made = match target.name.as_str() {
@@ -337,7 +337,7 @@ async fn what_hooks_of_helm_left_becomes_ours() {
         deployed.expect("deployed");
         let mut live = Vec::new();
         for hook in hooks("new") {
-            let target = barbless_domain::identity::ObjectRef::of(&hook).expect("a reference");
+            let target = barbless_package::identity::ObjectRef::of(&hook).expect("a reference");
             live.push(cluster.read(&target).await.expect("there"));
         }
         let [job, settings, later] = live.as_slice() else { panic!("three hooks") };

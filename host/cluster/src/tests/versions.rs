@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::history::Action;
+use barbless_package::identity::ObjectRef;
+use barbless_release::release::history::Action;
 use serde_json::{Value, json};
 
 use super::records::{now, revision};

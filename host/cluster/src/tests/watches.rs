@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use barbless_devcluster::{Effect, Fault, Scope};
-use barbless_domain::hook::{FieldRequirement, LabelOperator, LabelRequirement, LabelSelector};
+use barbless_package::hook::{FieldRequirement, LabelOperator, LabelRequirement, LabelSelector};
 use futures::{Stream, StreamExt};
 use serde_json::{Value, json};
 
@@ -291,7 +291,7 @@ async fn a_member_that_joins_while_another_leaves_gets_its_list() {
 async fn applications_share_the_watch_of_their_objects_and_see_only_their_own() {
     let (_api, cluster) = start(false).await;
     let put = async |name: &str, instance: &str| {
-        let metadata = json!({"name": name, "labels": {barbless_domain::grant::INSTANCE_LABEL: instance}});
+        let metadata = json!({"name": name, "labels": {barbless_package::grant::INSTANCE_LABEL: instance}});
         let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
         cluster.apply_object("test", "default", &object).await.unwrap();
     };

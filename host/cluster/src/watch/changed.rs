@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use barbless_domain::identity::ObjectRef;
+use barbless_package::identity::ObjectRef;
 use serde_json::Value;
 
 use crate::request::metadata;

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use barbless_domain::json::budget::JsonMeter;
+use barbless_package::json::budget::JsonMeter;
 
 use crate::limits::{NAMESPACE_WATCH_BYTES, WATCH_GUARANTEED_BYTES, WATCH_PAGE_BYTES};
 

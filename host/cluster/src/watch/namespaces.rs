@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use barbless_domain::hook::LabelSelector;
-use barbless_domain::identity::Gvk;
+use barbless_package::hook::LabelSelector;
+use barbless_package::identity::Gvk;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt as _};
 use serde_json::Value;

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use barbless_domain::json::DocumentBudget;
+use barbless_package::json::DocumentBudget;
 use kube::api::{ApiResource, ObjectMeta};
 use kube::core::DynamicResourceScope;
 use serde::de::{Deserialize, Deserializer, IgnoredAny, MapAccess, Visitor};
@@ -94,7 +94,7 @@ impl<'de> Visitor<'de> for Fields {
 
 #[cfg(test)]
 mod tests {
-    use barbless_domain::json::budget::has_unreadable_part;
+    use barbless_package::json::budget::has_unreadable_part;
     use kube::ResourceExt as _;
     use serde_json::json;
 

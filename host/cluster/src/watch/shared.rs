@@ -13,10 +13,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::hook::{LabelOperator, LabelRequirement, LabelSelector};
-use barbless_domain::identity::Gvk;
-use barbless_domain::json::memory_of;
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::hook::{LabelOperator, LabelRequirement, LabelSelector};
+use barbless_package::identity::Gvk;
+use barbless_package::json::memory_of;
 use futures::future::join_all;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt as _};

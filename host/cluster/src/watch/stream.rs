@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use barbless_domain::grant::Scope;
-use barbless_domain::reason::Code;
+use barbless_package::grant::Scope;
+use barbless_package::reason::Code;
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use kube::api::Api;

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use barbless_domain::reason::Code;
+use barbless_package::reason::Code;
 use futures::StreamExt as _;
 use http::{Request, Response};
 use http_body_util::{BodyExt as _, BodyStream, Full, StreamBody};

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use barbless_domain::package::chart::CHART;
-use barbless_domain::package::{MANIFEST, MODULE_MANIFEST, PackageSource};
+use barbless_package::package::chart::CHART;
+use barbless_package::package::{MANIFEST, MODULE_MANIFEST, PackageSource};
 
 use super::{FILE_BYTES, chart_files, read_bounded};
 use crate::report::Report;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use barbless_domain::reason::Code;
+use barbless_package::reason::Code;
 use barbless_template::{Files, IgnoreRules, Limits, unpack};
 
 use super::chart::is_for_development;

@@ -4,9 +4,9 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
 
-use barbless_domain::deckhouse::ignored::{HookScan, MAGIC_BYTES};
-use barbless_domain::package::chart::CHART;
-use barbless_domain::package::{FILES_MAX, MODULE_MANIFEST};
+use barbless_package::package::chart::CHART;
+use barbless_package::package::deckhouse::ignored::{HookScan, MAGIC_BYTES};
+use barbless_package::package::{FILES_MAX, MODULE_MANIFEST};
 use barbless_template::IgnoreRules;
 
 use super::{FILE_BYTES, READ_BY_HOST, is_hidden, read_bounded};

@@ -1,7 +1,7 @@
 //! Keeps an author's credentials out of a published chart. Unlike other packages, a chart includes hidden files.
 
-use barbless_domain::package::PackageSource;
-use barbless_domain::reason::Code;
+use barbless_package::package::PackageSource;
+use barbless_package::reason::Code;
 
 use crate::redaction::patterns::find_private_key;
 use crate::report::Report;

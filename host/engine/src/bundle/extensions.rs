@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use barbless_domain::attachment::script::{ScriptOptions, permissions};
-use barbless_domain::attachment::{Extension, InlineHook};
-use barbless_domain::event::Failure;
-use barbless_domain::grant::Permission;
-use barbless_domain::package::chart::CHART;
-use barbless_domain::package::{MANIFEST, PackageSource, SETTINGS_SCHEMA};
-use barbless_domain::reason::Code;
+use barbless_package::attachment::script::{ScriptOptions, permissions};
+use barbless_package::attachment::{Extension, InlineHook};
+use barbless_package::failure::Failure;
+use barbless_package::grant::Permission;
+use barbless_package::package::chart::CHART;
+use barbless_package::package::{MANIFEST, PackageSource, SETTINGS_SCHEMA};
+use barbless_package::reason::Code;
 use barbless_sandbox::javascript;
 use futures::future::BoxFuture;
 use serde_json::json;

@@ -2,8 +2,8 @@
 
 use std::io::Read as _;
 
-use barbless_domain::event::Failure;
-use barbless_domain::reason::Code;
+use barbless_package::failure::Failure;
+use barbless_package::reason::Code;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use flate2::Compression;

@@ -2,15 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::limits::{MODULES_PER_PLATFORM, PLATFORM_BYTES};
-use barbless_domain::module::folder::{Files, GLOBAL_HOOKS, MODULES, bundle_of, switch_files, with_manifest};
-use barbless_domain::package::{MANIFEST, MODULE_MANIFEST, PackageSource, Problem};
-use barbless_domain::reason::Code;
+use barbless_package::identity::ApplicationId;
+use barbless_package::limits::{MODULES_PER_PLATFORM, PLATFORM_BYTES};
+use barbless_package::package::module::folder::{Files, GLOBAL_HOOKS, MODULES, bundle_of, switch_files, with_manifest};
+use barbless_package::package::{MANIFEST, MODULE_MANIFEST, PackageSource, Problem};
+use barbless_package::reason::Code;
 
 use crate::report::{Exit, Report, failure_of};
 
-pub use barbless_domain::module::folder::Folder;
+pub use barbless_package::package::module::folder::Folder;
 
 /// Reads and checks a platform.
 ///

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use barbless_domain::package::{FILES_MAX, PackageSource};
+use barbless_package::package::{FILES_MAX, PackageSource};
 use barbless_sandbox::javascript;
 
 use super::{FILE_BYTES, PACKAGE_BYTES, TotalSize, checkout, is_hidden};

@@ -114,7 +114,7 @@ pub struct ReviewedPlan {
     /// With `attachments`: the permissions of the package, which are approved with them.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Vec<Value>>")]
-    pub package_permissions: Option<Vec<barbless_domain::grant::Permission>>,
+    pub package_permissions: Option<Vec<barbless_package::grant::Permission>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub from: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]

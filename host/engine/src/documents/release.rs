@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use barbless_domain::grant::Permission;
-use barbless_domain::release::scope::PlanScope;
-use barbless_domain::release::scope::with_changes;
+use barbless_package::grant::Permission;
+use barbless_release::release::scope::PlanScope;
+use barbless_release::release::scope::with_changes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

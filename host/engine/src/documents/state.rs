@@ -1,6 +1,6 @@
 //! The views `queues`, `snapshots`, `scheduler` and `dump`: the memory of a reconciler.
 
-use barbless_domain::pipeline::inspect::QueueView;
+use barbless_lifecycle::pipeline::inspect::QueueView;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};

@@ -1,7 +1,7 @@
 //! Health checks in CEL: one expression over `self`, with the evaluator and the cost limit of the rules of packages.
 
-use barbless_domain::schema::Expression;
 use barbless_health::{Engine, Evaluation, Health, Libraries, Limits, Program, ScriptError};
+use barbless_package::schema::Expression;
 use serde_json::Value;
 
 pub(super) struct Cel;

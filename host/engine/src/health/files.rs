@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use barbless_domain::reason::Code;
 use barbless_health::{Checks, ConfigError, Configuration, Language, Luau};
+use barbless_package::reason::Code;
 use serde_json::Value;
 
 use super::HealthChecks;

@@ -9,7 +9,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::http::{HeaderMap, HeaderValue, Request, Response, StatusCode, Uri, header};
-use barbless_domain::reason::Code;
+use barbless_package::reason::Code;
 use futures::FutureExt as _;
 use hyper_rustls::{FixedServerNameResolver, HttpsConnectorBuilder};
 use hyper_timeout::TimeoutConnector;

@@ -1,7 +1,7 @@
 //! Chooses the proxy for an API server.
 
 use axum::http::Uri;
-use barbless_domain::reason::Code;
+use barbless_package::reason::Code;
 use hyper_util::client::proxy::matcher::Matcher;
 
 use crate::report::Report;

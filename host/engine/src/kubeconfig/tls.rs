@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use barbless_domain::reason::Code;
+use barbless_package::reason::Code;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use kube::client::ConfigExt as _;

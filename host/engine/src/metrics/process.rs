@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use axum::http::Request;
 use barbless_cluster::Transport;
-use barbless_domain::metrics::Value;
+use barbless_package::run::metrics::Value;
 use kube::client::Body;
 use opentelemetry::trace::TraceContextExt as _;
 use prometheus_client::collector::Collector;

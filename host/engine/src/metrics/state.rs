@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use barbless_domain::converge::Scheduler;
-use barbless_domain::metrics::Value;
-use barbless_domain::pipeline::App;
-use barbless_domain::queue::Queue;
-use barbless_domain::reason::Code;
+use barbless_lifecycle::converge::Scheduler;
+use barbless_lifecycle::pipeline::App;
+use barbless_package::queue::Queue;
+use barbless_package::reason::Code;
+use barbless_package::run::metrics::Value;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType;
 

@@ -1,10 +1,10 @@
 use std::collections::BTreeMap;
 
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::patch_collector::{Action, Operation, OperationResult, Propagation};
-use barbless_domain::pipeline::App;
-use barbless_domain::run::{Clock, InputOutline, Instance, Measurement, RunEnd, Usage};
+use barbless_lifecycle::pipeline::App;
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::patch_collector::{Action, Operation, OperationResult, Propagation};
+use barbless_package::run::{Clock, InputOutline, Instance, Measurement, RunEnd, Usage};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::*;

@@ -9,20 +9,20 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use barbless_cluster::Observation;
-use barbless_domain::controller::ControlledObjects;
-use barbless_domain::declaration::Hook;
-use barbless_domain::event::{Answer, Event, Failure};
-use barbless_domain::hook::own_writes::{ObjectVersion, OwnWrites};
-use barbless_domain::hook::{Change, HookDeclaration, KubernetesBinding, Projection};
-use barbless_domain::limits::{
+use barbless_lifecycle::event::{Answer, Event, Failure};
+use barbless_lifecycle::pipeline::NOT_SYNCHRONISED;
+use barbless_package::hook::controller::ControlledObjects;
+use barbless_package::hook::declaration::Hook;
+use barbless_package::hook::own_writes::{ObjectVersion, OwnWrites};
+use barbless_package::hook::schedule::ScheduleStatus;
+use barbless_package::hook::schedule::{Agenda, Schedule, Zone};
+use barbless_package::hook::snapshot::{self, Projected, SnapshotStore};
+use barbless_package::hook::{Change, HookDeclaration, KubernetesBinding, Projection};
+use barbless_package::limits::{
     CHANGES_PER_RUN, FILTER_PAUSE_FIRST, FILTER_PAUSE_MAX, SYNCHRONISATION_WAIT, WATCH_INTERRUPTED, WATCH_QUIET,
 };
-use barbless_domain::pipeline::NOT_SYNCHRONISED;
-use barbless_domain::reason::Code;
-use barbless_domain::run::SnapshotState;
-use barbless_domain::schedule::ScheduleStatus;
-use barbless_domain::schedule::{Agenda, Schedule, Zone};
-use barbless_domain::snapshot::{self, Projected, SnapshotStore};
+use barbless_package::reason::Code;
+use barbless_package::run::SnapshotState;
 use futures::StreamExt as _;
 use serde_json::Value;
 use tokio::sync::{oneshot, watch};

@@ -4,10 +4,10 @@
 
 use std::sync::{Arc, Mutex};
 
-use barbless_domain::effect::Effect;
-use barbless_domain::event::Event;
-use barbless_domain::pipeline::{self, App, DeletionStep};
-use barbless_domain::queue::Time;
+use barbless_lifecycle::effect::Effect;
+use barbless_lifecycle::event::Event;
+use barbless_lifecycle::pipeline::{self, App, DeletionStep};
+use barbless_package::queue::Time;
 
 use self::steps::Steps;
 use super::bindings::Bindings;

@@ -3,12 +3,12 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use barbless_cluster::{Cluster, EventType, ReleaseStore};
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::grant::Denial;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
-use barbless_domain::release::access::ReleaseAccess;
-use barbless_domain::requirement::Platform;
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_package::grant::Denial;
+use barbless_package::identity::ApplicationId;
+use barbless_package::package::requirement::Platform;
+use barbless_package::reason::Code;
+use barbless_release::release::access::ReleaseAccess;
 use jiff::Timestamp;
 
 use self::auto_grant::Purpose;

@@ -1,29 +1,29 @@
-//! Collects today's authority and the live data that [`barbless_domain::gate`] decides on, and records its verdict.
+//! Collects today's authority and the live data that [`barbless_lifecycle::gate`] decides on, and records its verdict.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use barbless_cluster::{ClaimLists, Confirmation, ExpectedHistory, Fencing, Guards, RevisionFence};
-use barbless_domain::application::{AnnotationRequests, Intent};
-use barbless_domain::approval::{APPROVE_DELETION, PendingDecision};
-use barbless_domain::attachment::Resolved;
-use barbless_domain::configuration::Configuration;
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::gate as rules;
-use barbless_domain::gate::{
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_lifecycle::gate as rules;
+use barbless_lifecycle::gate::{
     AdmittedPlan, Authority, Authorization, DataAtRisk, DeletionRule, DeletionVerdict, PlanFindings,
 };
-use barbless_domain::grant::approval::ApprovalRequest;
-use barbless_domain::grant::needs::MissingPermission;
-use barbless_domain::grant::policy::Exemptions;
-use barbless_domain::grant::{Grant, Permission};
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::claim_use::ClaimUse;
-use barbless_domain::release::kept_data::{DataPolicy, is_volume};
-use barbless_domain::release::scope::PlanScope;
-use barbless_domain::release::spec::PlanOptions;
-use barbless_domain::release::{Plan, PlanInput, ReleaseAction};
-use barbless_domain::request::ROLLBACK_TO;
+use barbless_package::attachment::Resolved;
+use barbless_package::configuration::Configuration;
+use barbless_package::grant::approval::ApprovalRequest;
+use barbless_package::grant::needs::MissingPermission;
+use barbless_package::grant::policy::Exemptions;
+use barbless_package::grant::{Grant, Permission};
+use barbless_package::identity::ObjectRef;
+use barbless_package::request::ROLLBACK_TO;
+use barbless_release::application::{AnnotationRequests, Intent};
+use barbless_release::approval::{APPROVE_DELETION, PendingDecision};
+use barbless_release::release::claim_use::ClaimUse;
+use barbless_release::release::kept_data::{DataPolicy, is_volume};
+use barbless_release::release::scope::PlanScope;
+use barbless_release::release::spec::PlanOptions;
+use barbless_release::release::{Plan, PlanInput, ReleaseAction};
 
 use super::environment::instance::DeletionApproval;
 use super::environment::{Environment, cluster_failure, locked};

@@ -7,17 +7,17 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::external::Exchange;
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::limits::GuestLimits;
-use barbless_domain::patch_collector::AfterFailure;
-use barbless_domain::reason::Code;
-use barbless_domain::release::Rendered;
-use barbless_domain::run::facts::{RunState, RunTask};
-use barbless_domain::run::{RunEnd, RunInput, RunOutcome, Usage};
-use barbless_domain::values::Computed;
-use barbless_domain::values::derived::Derived;
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::limits::GuestLimits;
+use barbless_package::patch_collector::AfterFailure;
+use barbless_package::reason::Code;
+use barbless_package::run::external::Exchange;
+use barbless_package::run::facts::{RunState, RunTask};
+use barbless_package::run::{RunEnd, RunInput, RunOutcome, Usage};
+use barbless_package::values::Computed;
+use barbless_package::values::derived::Derived;
+use barbless_release::release::Rendered;
 use barbless_sandbox::{EndedRun, Responder};
 use tokio::time::Instant;
 

@@ -3,14 +3,14 @@
 
 use std::sync::Arc;
 
-use barbless_domain::action::ActionProgress;
-use barbless_domain::application::{Intent, Undertaking};
-use barbless_domain::controller::ObjectRun;
-use barbless_domain::event::{Answer, Event, Failure};
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::reason::Code;
-use barbless_domain::run::RunEnd;
-use barbless_domain::run::facts::{RunState, RunTask};
+use barbless_lifecycle::event::{Answer, Event, Failure};
+use barbless_package::hook::action::ActionProgress;
+use barbless_package::hook::controller::ObjectRun;
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::reason::Code;
+use barbless_package::run::RunEnd;
+use barbless_package::run::facts::{RunState, RunTask};
+use barbless_release::application::{Intent, Undertaking};
 
 use super::environment::stop::Stop;
 use super::environment::{Environment, locked};

@@ -3,18 +3,18 @@
 use barbless_cluster::{
     ApplyPolicy, ClaimLists, Record, RecordError, RecordSnapshot, ReleaseStore, SIGN_RECORDS, SuspendedRelease,
 };
-use barbless_domain::application::{Intent, ReconcileMode};
-use barbless_domain::event::Failure;
-use barbless_domain::grant::policy::RECORD_KEY_SECRET;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
-use barbless_domain::release::kept_data::KeptData;
-use barbless_domain::release::password_sources::same_object;
-use barbless_domain::release::prune_protection::PruneProtection;
-use barbless_domain::release::rename::Obstacle;
-use barbless_domain::release::{ReleaseStatus, adoption};
-use barbless_domain::request::TAKE_OVER;
-use barbless_domain::values::Patches;
+use barbless_package::failure::Failure;
+use barbless_package::grant::policy::RECORD_KEY_SECRET;
+use barbless_package::identity::ApplicationId;
+use barbless_package::reason::Code;
+use barbless_package::request::TAKE_OVER;
+use barbless_package::values::Patches;
+use barbless_release::application::{Intent, ReconcileMode};
+use barbless_release::release::kept_data::KeptData;
+use barbless_release::release::password_sources::same_object;
+use barbless_release::release::prune_protection::PruneProtection;
+use barbless_release::release::rename::Obstacle;
+use barbless_release::release::{ReleaseStatus, adoption};
 use serde_json::{Map, Value};
 
 use super::environment::{Environment, cluster_failure};

@@ -5,12 +5,12 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use barbless_cluster::InventoryCheck;
-use barbless_domain::application::status::Publication;
-use barbless_domain::endpoint::endpoints;
-use barbless_domain::event::{Event, Failure};
-use barbless_domain::queue::Time;
-use barbless_domain::release::prune_protection::PruneProtection;
-use barbless_domain::release::{InventoryItem, ReleaseObject};
+use barbless_lifecycle::event::{Event, Failure};
+use barbless_package::manifest::endpoint::endpoints;
+use barbless_package::queue::Time;
+use barbless_release::application::status::Publication;
+use barbless_release::release::prune_protection::PruneProtection;
+use barbless_release::release::{InventoryItem, ReleaseObject};
 
 use self::planning::Planned;
 use super::environment::{Environment, cluster_failure, locked};
@@ -79,7 +79,7 @@ pub(crate) struct ReleaseCache {
     /// When a generated certificate is due for renewal.
     next_renewal: Option<Time>,
     /// The objects that an uninstall has deleted without waiting. A new process does not wait for them.
-    remaining: Vec<barbless_domain::identity::ObjectRef>,
+    remaining: Vec<barbless_package::identity::ObjectRef>,
 }
 
 impl Release {

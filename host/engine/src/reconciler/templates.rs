@@ -4,15 +4,15 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use barbless_domain::deckhouse::{crd, ignored, images, overrides};
-use barbless_domain::event::Failure;
-use barbless_domain::package::{Package, PackageType};
-use barbless_domain::queue::Time;
-use barbless_domain::release::Rendered;
-use barbless_domain::release::integers::{self, Integers};
-use barbless_domain::release::spec::{CrdPolicy, ReleaseSpec};
-use barbless_domain::requirement::Platform;
-use barbless_domain::values::{self};
+use barbless_package::failure::Failure;
+use barbless_package::package::deckhouse::{crd, ignored, images, overrides};
+use barbless_package::package::requirement::Platform;
+use barbless_package::package::{Package, PackageType};
+use barbless_package::queue::Time;
+use barbless_package::values::{self};
+use barbless_release::release::Rendered;
+use barbless_release::release::integers::{self, Integers};
+use barbless_release::release::spec::{CrdPolicy, ReleaseSpec};
 use barbless_template as template;
 use serde_json::{Map, Value, json};
 
@@ -136,7 +136,7 @@ fn render_with<T>(
             (Cow::Borrowed(files), TemplateContext { values: view.values.take(), ..TemplateContext::default() })
         }
         TemplateSource::Package(package) => {
-            barbless_domain::deckhouse::ignored::refuse_secret_values(&package.source)?;
+            barbless_package::package::deckhouse::ignored::refuse_secret_values(&package.source)?;
             (Cow::Owned(files_of(package, "")), package_context(package, &mut view))
         }
     };

@@ -5,14 +5,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
-use barbless_domain::event::Failure;
-use barbless_domain::grant::needs::MissingPermission;
-use barbless_domain::grant::{Interception, Scope, Verb};
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::reason::Code;
-use barbless_domain::release::Rendered;
-use barbless_domain::webhook::registration::Endpoint;
-use barbless_domain::webhook::{WebhookKind, conversion};
+use barbless_package::failure::Failure;
+use barbless_package::grant::needs::MissingPermission;
+use barbless_package::grant::{Interception, Scope, Verb};
+use barbless_package::hook::webhook::registration::Endpoint;
+use barbless_package::hook::webhook::{WebhookKind, conversion};
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::reason::Code;
+use barbless_release::release::Rendered;
 use serde_json::Value;
 
 use self::run::Lists;

@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use barbless_domain::limits::RUN_RECORDS;
-use barbless_domain::run::{LogLine, RunEnd, RunRecord, ValuesChange};
+use barbless_package::limits::RUN_RECORDS;
+use barbless_package::run::{LogLine, RunEnd, RunRecord, ValuesChange};
 use serde_json::Value;
 
 use super::secrets::output::RunOutput;

@@ -9,8 +9,8 @@ use std::hash::BuildHasher as _;
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::grant::{Permission, Verb};
-use barbless_domain::release::HERITAGE;
+use barbless_package::grant::{Permission, Verb};
+use barbless_release::release::HERITAGE;
 use serde_json::Value;
 
 use super::secrets::{self, LEARNT_BYTES_MIN, Secrets};

@@ -10,8 +10,8 @@ use std::borrow::Borrow;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use barbless_domain::release::Directives;
-use barbless_domain::sensitive::{is_secret_name, is_secret_variable};
+use barbless_package::values::sensitive::{is_secret_name, is_secret_variable};
+use barbless_release::release::Directives;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value};

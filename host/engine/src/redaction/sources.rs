@@ -4,9 +4,9 @@
 //! revision knows that this text is secret, so it lists such `copied_secrets` in the record.
 
 use barbless_cluster::{NewRevision, Record};
-use barbless_domain::package::Package;
-use barbless_domain::run::ValuesChange;
-use barbless_domain::values::Patches;
+use barbless_package::package::Package;
+use barbless_package::run::ValuesChange;
+use barbless_package::values::Patches;
 use barbless_template::GeneratedValues;
 use serde_json::{Map, Value};
 

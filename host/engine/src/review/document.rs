@@ -2,8 +2,8 @@
 //!
 //! Everything in it may be shown: secrets are masked before it is made.
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::HookEvent;
+use barbless_package::identity::ObjectRef;
+use barbless_release::release::HookEvent;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::known_word;

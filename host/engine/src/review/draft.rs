@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use barbless_domain::approval::PendingDeletion;
-use barbless_domain::grant::Permission;
-use barbless_domain::install::approvals::ApprovalNeeds;
-use barbless_domain::release::scope::with_changes;
-use barbless_domain::release::scope::{GuardedWrite, PlanScope};
+use barbless_lifecycle::install::approvals::ApprovalNeeds;
+use barbless_package::grant::Permission;
+use barbless_release::approval::PendingDeletion;
+use barbless_release::release::scope::with_changes;
+use barbless_release::release::scope::{GuardedWrite, PlanScope};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value};
 

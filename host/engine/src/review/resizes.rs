@@ -1,8 +1,8 @@
 //! Shows the steps that come before the apply of a resized StatefulSet. They depend on the live objects, so the dry run has them.
 
 use barbless_cluster::{Foreseen, PlannedChange, Role};
-use barbless_domain::release::data_loss::claim_ordinal;
-use barbless_domain::release::{Plan, ReleaseObject, volumes};
+use barbless_release::release::data_loss::claim_ordinal;
+use barbless_release::release::{Plan, ReleaseObject, volumes};
 
 use super::document::Document;
 use super::steps::{Stage, short};

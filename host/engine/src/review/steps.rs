@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::{DeleteCause, HookEvent, Plan, Step, StepId, Work};
+use barbless_package::identity::ObjectRef;
+use barbless_release::release::{DeleteCause, HookEvent, Plan, Step, StepId, Work};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::known_word;

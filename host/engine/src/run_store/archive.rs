@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use barbless_domain::limits::LimitOverrides;
-use barbless_domain::run::facts::RunFacts;
-use barbless_domain::run::{RunInput, RunRecord, Snapshot, SnapshotOutline, SnapshotState};
-use barbless_domain::values;
+use barbless_package::limits::LimitOverrides;
+use barbless_package::run::facts::RunFacts;
+use barbless_package::run::{RunInput, RunRecord, Snapshot, SnapshotOutline, SnapshotState};
+use barbless_package::values;
 use redb::{ReadTransaction, ReadableDatabase as _};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
@@ -113,7 +113,7 @@ impl Archive {
     ///
     /// # Errors
     /// If the file cannot be read.
-    pub fn exchanges(&self, record: &RunRecord) -> Result<Vec<barbless_domain::external::Exchange>, RunsError> {
+    pub fn exchanges(&self, record: &RunRecord) -> Result<Vec<barbless_package::run::external::Exchange>, RunsError> {
         self.optional(record, disk::EXCHANGES)
     }
 

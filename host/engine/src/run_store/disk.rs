@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read as _, Write};
 use std::path::Path;
 
-use barbless_domain::limits::{GuestLimits, RECORD_INPUT_BYTES};
-use barbless_domain::run::{InputOutline, RunRecord, Snapshot, SnapshotOutline, SnapshotState, Sum};
+use barbless_package::limits::{GuestLimits, RECORD_INPUT_BYTES};
+use barbless_package::run::{InputOutline, RunRecord, Snapshot, SnapshotOutline, SnapshotState, Sum};
 use flate2::Compression;
 use flate2::read::ZlibDecoder;
 use flate2::write::ZlibEncoder;

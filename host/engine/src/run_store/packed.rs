@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use barbless_domain::patch_collector::Action;
-use barbless_domain::run::RunRecord;
+use barbless_package::patch_collector::Action;
+use barbless_package::run::RunRecord;
 use serde_json::Value;
 
 /// Cheap to clone.

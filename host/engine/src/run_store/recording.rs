@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_domain::external::Exchange;
-use barbless_domain::limits::{LimitOverrides, RECORD_INPUT_BYTES};
-use barbless_domain::reason::Code;
-use barbless_domain::run::{RunInput, RunRecord, Snapshot, SnapshotOutline, SnapshotState};
+use barbless_package::limits::{LimitOverrides, RECORD_INPUT_BYTES};
+use barbless_package::reason::Code;
+use barbless_package::run::external::Exchange;
+use barbless_package::run::{RunInput, RunRecord, Snapshot, SnapshotOutline, SnapshotState};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};

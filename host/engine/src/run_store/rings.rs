@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use barbless_domain::limits::{RUN_RECORDS, WEBHOOK_RECORDS};
-use barbless_domain::run::RunInput;
+use barbless_package::limits::{RUN_RECORDS, WEBHOOK_RECORDS};
+use barbless_package::run::RunInput;
 
 use super::packed::PackedRecord;
 

@@ -2,9 +2,9 @@
 
 use std::borrow::Cow;
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::patch_collector::{Action, Operation};
-use barbless_domain::run::{Measurement, RunEnd, RunRecord, ValuesChange};
+use barbless_package::identity::ObjectRef;
+use barbless_package::patch_collector::{Action, Operation};
+use barbless_package::run::{Measurement, RunEnd, RunRecord, ValuesChange};
 use serde_json::{Map, Value, json};
 
 use crate::redaction::secrets::Secrets;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_domain::run::{ItemChange, Snapshot, SnapshotDelta, SnapshotItem};
+use barbless_package::run::{ItemChange, Snapshot, SnapshotDelta, SnapshotItem};
 use serde::{Deserialize, Serialize};
 
 /// Changes that may separate a stored snapshot from a whole one. It bounds the work of reading it.

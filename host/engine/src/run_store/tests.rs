@@ -1,13 +1,13 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::limits::{RECORD_INPUT_BYTES, RUN_RECORDS, WEBHOOK_RECORDS};
-use barbless_domain::package::PackageSource;
-use barbless_domain::run::{
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::limits::{RECORD_INPUT_BYTES, RUN_RECORDS, WEBHOOK_RECORDS};
+use barbless_package::package::PackageSource;
+use barbless_package::run::{
     InputOutline, Instance, LogLevel, LogLine, RunEnd, Snapshot, SnapshotItem, SnapshotOutline, Usage,
 };
-use barbless_domain::values;
+use barbless_package::values;
 use serde_json::json;
 
 use super::rings::{ALL_BYTES, RETIRED, RING_BYTES};
@@ -275,10 +275,10 @@ fn a_document_of_many_runs_is_kept_once_and_goes_with_the_last() {
 
 #[test]
 fn a_changing_snapshot_is_stored_as_its_changes_and_read_whole_after_a_restart() {
-    use barbless_domain::snapshot::{Projected, SnapshotStore};
+    use barbless_package::hook::snapshot::{Projected, SnapshotStore};
     let folder = tempfile::tempdir().unwrap();
     let binding = json!({
-        "name": "pods", "apiVersion": "v1", "kind": "Pod", "filter": barbless_domain::hook::Projection::Whole,
+        "name": "pods", "apiVersion": "v1", "kind": "Pod", "filter": barbless_package::hook::Projection::Whole,
         "executeOnEvents": [], "executeOnSynchronization": true, "waitForSynchronization": true,
     });
     let mut store = SnapshotStore::new(&serde_json::from_value(binding).unwrap());
@@ -428,7 +428,7 @@ fn the_digest_follows_every_part_of_the_input() {
 
 #[test]
 fn webhook_runs_crowd_out_neither_other_runs_nor_their_own_failures() {
-    use barbless_domain::webhook::{Review, WebhookKind};
+    use barbless_package::hook::webhook::{Review, WebhookKind};
     let review = Review { kind: WebhookKind::Validating, binding: "a.b.c".to_owned(), request: ().into() };
     let answered = RunRecord { trigger: Trigger::Review(Arc::new(review)), ..record("policy") };
     let log = RunLog::in_memory();

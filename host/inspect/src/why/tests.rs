@@ -1,5 +1,5 @@
-use barbless_domain::pipeline::NOT_SYNCHRONISED;
 use barbless_engine::documents::convert;
+use barbless_lifecycle::pipeline::NOT_SYNCHRONISED;
 use serde_json::{Value, json};
 
 use super::super::{status, tree};

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use barbless_domain::admission::Decision;
-use barbless_domain::event::Failure;
-use barbless_domain::values::SETTINGS;
 use barbless_engine::redaction::Redactor;
+use barbless_package::failure::Failure;
+use barbless_package::values::SETTINGS;
+use barbless_release::admission::Decision;
 use futures::FutureExt as _;
 use tokio::time::Instant;
 

@@ -5,11 +5,11 @@ use std::fmt;
 
 use barbless_cluster::ApplicationSpec;
 use barbless_cluster::FINALIZER;
-use barbless_domain::admission::Review;
-use barbless_domain::event::Failure;
-use barbless_domain::reason::Code;
-use barbless_domain::update::{UpdateSpec, UpdateStatus};
 use barbless_engine::nodes::Nodes;
+use barbless_lifecycle::update::{UpdateSpec, UpdateStatus};
+use barbless_package::failure::Failure;
+use barbless_package::reason::Code;
+use barbless_release::admission::Review;
 use barbless_yaml::JsonText;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

@@ -3,11 +3,11 @@
 //! The webhook never reads them. Its callers are not authenticated, so no answer may depend on their contents.
 
 use barbless_cluster::{Access, Cluster, User};
-use barbless_domain::admission::Decision;
-use barbless_domain::attachment::AttachmentSpec;
-use barbless_domain::event::Failure;
-use barbless_domain::reason::Code;
-use barbless_domain::settings_from::{SETTINGS_FROM, SOURCES_MAX, SettingsSource};
+use barbless_package::attachment::AttachmentSpec;
+use barbless_package::failure::Failure;
+use barbless_package::reason::Code;
+use barbless_package::values::settings_from::{SETTINGS_FROM, SOURCES_MAX, SettingsSource};
+use barbless_release::admission::Decision;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 

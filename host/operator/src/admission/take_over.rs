@@ -3,10 +3,10 @@
 //! The records are never read here: callers are not authenticated, and the release can change before it is adopted.
 
 use barbless_cluster::{Access, User};
-use barbless_domain::admission::{Decision, Review};
-use barbless_domain::catalogue::LOCAL;
-use barbless_domain::event::Failure;
-use barbless_domain::reason::Code;
+use barbless_package::catalogue::LOCAL;
+use barbless_package::failure::Failure;
+use barbless_package::reason::Code;
+use barbless_release::admission::{Decision, Review};
 
 use crate::shared::Shared;
 

@@ -68,7 +68,7 @@ pub struct Operator {
     pub lease_duration: Duration,
     /// Split the namespaces into this many shards, which the replicas divide among themselves. The leader's value counts.
     #[arg(long, env = "BARBLESS_SHARDS", default_value_t = 1, value_name = "N", conflicts_with = "watch_namespace",
-        value_parser = clap::value_parser!(u32).range(1..=i64::from(barbless_domain::shard::SHARDS_MAX)))]
+        value_parser = clap::value_parser!(u32).range(1..=i64::from(barbless_package::replicas::shard::SHARDS_MAX)))]
     pub shards: u32,
     /// Initial retry delay of a failed task; it doubles with each further failure.
     #[arg(long, default_value = "15s", value_name = "DURATION", value_parser = seconds)]
@@ -94,7 +94,7 @@ pub struct Operator {
     /// The memory limit of the operator's container, from which the pools for hooks, renders, snapshots and compilers
     /// are sized. Default: 6Gi.
     #[arg(long, env = "BARBLESS_MEMORY_LIMIT", value_name = "SIZE")]
-    pub memory_limit: Option<barbless_domain::share::MemoryBudget>,
+    pub memory_limit: Option<barbless_package::limits::share::MemoryBudget>,
     /// Custom health checks.
     #[command(flatten)]
     pub health: barbless_engine::health::HealthChecks,
@@ -104,7 +104,7 @@ pub struct Operator {
 }
 
 fn namespace(text: &str) -> Result<String, String> {
-    barbless_domain::identity::dns_label("namespace", text).map(|()| text.to_owned()).map_err(|bad| bad.to_string())
+    barbless_package::identity::dns_label("namespace", text).map(|()| text.to_owned()).map_err(|bad| bad.to_string())
 }
 
 fn seconds(text: &str) -> Result<Duration, String> {

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use barbless_cluster::{ApplicationEvent, MalformedApplication, SeenApplication};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::shard::Shard;
 use barbless_engine::reconciler::Services;
+use barbless_package::identity::ApplicationId;
+use barbless_package::replicas::shard::Shard;
 use futures::StreamExt as _;
 use futures::future::{OptionFuture, join};
 use tokio::sync::watch;

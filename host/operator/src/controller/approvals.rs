@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::SeenApplication;
-use barbless_domain::catalogue::LOCAL;
-use barbless_domain::configuration::Configuration;
-use barbless_domain::grant::approval::Approval;
 use barbless_engine::reconciler::KnownApprovals;
+use barbless_package::catalogue::LOCAL;
+use barbless_package::configuration::Configuration;
+use barbless_package::grant::approval::Approval;
 use futures::StreamExt as _;
 
 use crate::shared::Shared;

@@ -3,10 +3,10 @@
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use barbless_cluster::{Claim, Error, Fence, Lease};
-use barbless_domain::election::{Candidate, Found, Timing};
-use barbless_domain::reason::Code;
-use barbless_domain::shard::{COUNT_ANNOTATION, HANDOVER_ANNOTATION};
 use barbless_engine::report::Report;
+use barbless_package::reason::Code;
+use barbless_package::replicas::election::{Candidate, Found, Timing};
+use barbless_package::replicas::shard::{COUNT_ANNOTATION, HANDOVER_ANNOTATION};
 use jiff::Timestamp;
 use tokio::time::{Instant, sleep, timeout};
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use barbless_cluster::Cluster;
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::webhook::registration::Endpoint;
+use barbless_package::hook::webhook::registration::Endpoint;
+use barbless_package::identity::{Gvk, ObjectRef};
 use tower::BoxError;
 
 use crate::server::{ADDRESS_ANNOTATION, PORT_ANNOTATION, SERVER_NAME};

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::{PROCESS_ANNOTATION, WatchEvent, WatchSpec};
-use barbless_domain::converge::Provided;
-use barbless_domain::identity::Gvk;
-use barbless_domain::requirement::parse_version;
+use barbless_lifecycle::converge::Provided;
+use barbless_package::identity::Gvk;
+use barbless_package::package::requirement::parse_version;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use futures::StreamExt as _;

@@ -11,9 +11,9 @@ use axum::Router;
 use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::routing::get;
-use barbless_domain::reason::Code;
 use barbless_engine::metrics::{self, Metrics};
 use barbless_engine::report::Report;
+use barbless_package::reason::Code;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::shared::{LEASE, Shared};

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use barbless_cluster::{Cluster, Error, SIGN_RECORDS};
-use barbless_domain::grant::policy::Enforcement;
-use barbless_domain::identity::ApplicationId;
 use barbless_engine::reconciler::signing_name;
+use barbless_package::grant::policy::Enforcement;
+use barbless_package::identity::ApplicationId;
 use futures::StreamExt as _;
 use futures::future::join_all;
 use tokio::sync::watch;

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use barbless_cluster::{Cluster, Error, crd};
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::install::recovery::undo_by_operator;
-use barbless_domain::pipeline::App;
 use barbless_engine::reconciler::Handle;
+use barbless_lifecycle::install::recovery::undo_by_operator;
+use barbless_lifecycle::pipeline::App;
+use barbless_package::identity::{ApplicationId, ObjectRef};
 
 /// A command that still runs goes first, because it also restores the spec. It can do that later too.
 const PAUSE: Duration = Duration::from_secs(3);

@@ -1,13 +1,13 @@
 //! Notes when the approval of a release is pruned, so that a deletion in the same commit can still run its delete hooks.
 
 use barbless_cluster::{Cluster, Error, SeenApplication};
-use barbless_domain::application::status::whole_seconds;
-use barbless_domain::catalogue::LOCAL;
-use barbless_domain::catalogue::signature::VERIFIED;
-use barbless_domain::configuration::Trust;
-use barbless_domain::grant::approval::{Approval, ApprovalRequest};
-use barbless_domain::release::revocation::{is_same_commit, lost_approvals};
-use barbless_domain::release::{ReleaseIdentity, ReleaseStatus};
+use barbless_package::catalogue::LOCAL;
+use barbless_package::catalogue::signature::VERIFIED;
+use barbless_package::configuration::Trust;
+use barbless_package::grant::approval::{Approval, ApprovalRequest};
+use barbless_release::application::status::whole_seconds;
+use barbless_release::release::revocation::{is_same_commit, lost_approvals};
+use barbless_release::release::{ReleaseIdentity, ReleaseStatus};
 use jiff::Timestamp;
 use tokio::sync::watch;
 

@@ -1,14 +1,14 @@
-//! Claims the operator's namespaces before it works, as [`barbless_domain::election::scope`] decides.
+//! Claims the operator's namespaces before it works, as [`barbless_package::replicas::election::scope`] decides.
 //!
 //! The claim is written first and the others are read afterwards, so of two operators that start together at least one
 //! sees the other. A confirmed claim is not checked again: a Lease that somebody creates later cannot prevent a restart.
 
 use barbless_cluster::{Cluster, Error, FINALIZER, crd};
-use barbless_domain::election::scope::{Operators, SCOPE_LEASE, Scope, is_confirmed};
-use barbless_domain::event::Failure;
-use barbless_domain::external::Selectors;
-use barbless_domain::identity::{Gvk, ObjectRef};
 use barbless_engine::report::Report;
+use barbless_package::failure::Failure;
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::replicas::election::scope::{Operators, SCOPE_LEASE, Scope, is_confirmed};
+use barbless_package::run::external::Selectors;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 

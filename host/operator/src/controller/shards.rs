@@ -1,4 +1,4 @@
-//! Takes, runs and hands over shards, as [`barbless_domain::shard`] decides.
+//! Takes, runs and hands over shards, as [`barbless_package::replicas::shard`] decides.
 //!
 //! Each tenure of a shard has a fence and a connection of its own, so nothing of an earlier tenure can write again.
 
@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use barbless_cluster::{Error, Fence, Lease, PROCESS_ANNOTATION};
-use barbless_domain::election::Found;
-use barbless_domain::reason::Code;
-use barbless_domain::shard::{Balancer, HANDOVER_ANNOTATION, Moves, Shard, ShardLease, count_in};
 use barbless_engine::reconciler::Services;
 use barbless_engine::report::Report;
+use barbless_package::reason::Code;
+use barbless_package::replicas::election::Found;
+use barbless_package::replicas::shard::{Balancer, HANDOVER_ANNOTATION, Moves, Shard, ShardLease, count_in};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use tokio::sync::{mpsc, watch};

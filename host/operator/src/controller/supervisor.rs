@@ -5,15 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::{Cluster, Error, SeenApplication};
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::configuration::Trust;
-use barbless_domain::depends_on::DependencyStatus;
-use barbless_domain::event::{Event, Failure};
-use barbless_domain::pipeline::App;
-use barbless_domain::reason::Code;
-use barbless_domain::requirement::{AbsentModules, Platform};
 use barbless_engine::bundle::Bundles;
 use barbless_engine::reconciler::{self, Handle, Services, SpecObserver};
+use barbless_lifecycle::event::{Event, Failure};
+use barbless_lifecycle::pipeline::App;
+use barbless_package::configuration::Trust;
+use barbless_package::package::requirement::{AbsentModules, Platform};
+use barbless_package::reason::Code;
+use barbless_release::application::ApplicationInput;
+use barbless_release::depends_on::DependencyStatus;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -146,7 +146,7 @@ impl Supervisor {
     }
 
     async fn refuse(&self, (namespace, name): (&str, &str), generation: i64, why: &Failure) -> bool {
-        let status = barbless_domain::status::refused(generation, why);
+        let status = barbless_lifecycle::status::refused(generation, why);
         let written =
             self.assignment.services.cluster.write_refusal((namespace, name), &status, jiff::Timestamp::now()).await;
         tracing::warn!(namespace, name, why = why.message, told = written.is_ok(), "an Application is not managed");

@@ -9,10 +9,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::{Cluster, Error, MODULE, MODULE_CONFIG, SeenModule, crd};
-use barbless_domain::configuration::Configuration;
-use barbless_domain::reason::Code;
-use barbless_domain::requirement::Platform;
 use barbless_engine::report::{Exit, Report};
+use barbless_package::configuration::Configuration;
+use barbless_package::package::requirement::Platform;
+use barbless_package::reason::Code;
 
 use crate::config::Config;
 use crate::modules::Modules;

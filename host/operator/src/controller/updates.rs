@@ -1,4 +1,4 @@
-//! Carries out the decisions of [`barbless_domain::update`] for one application.
+//! Carries out the decisions of [`barbless_lifecycle::update`] for one application.
 //!
 //! A decision is stored in `status.update` before the application hears of it. The status is read only at the start: this is
 //! its one writer, and the watch may be behind.
@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use barbless_catalog::offers::OfferWatch;
 use barbless_cluster::{Error, EventType, SeenApplication};
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::catalogue::LOCAL;
-use barbless_domain::pipeline::{App, ChangeProgress, Rollout};
-use barbless_domain::release::ReleaseStatus;
-use barbless_domain::requirement::Platform;
-use barbless_domain::status::Milestone;
-use barbless_domain::update::{self, Decision, Situation, UpdateSpec, UpdateStatus};
 use barbless_engine::reconciler::{Handle, Services};
+use barbless_lifecycle::pipeline::{App, ChangeProgress, Rollout};
+use barbless_lifecycle::status::Milestone;
+use barbless_lifecycle::update::{self, Decision, Situation, UpdateSpec, UpdateStatus};
+use barbless_package::catalogue::LOCAL;
+use barbless_package::package::requirement::Platform;
+use barbless_release::application::ApplicationInput;
+use barbless_release::release::ReleaseStatus;
 use futures::future::OptionFuture;
 use jiff::Timestamp;
 use serde::Deserialize as _;

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use barbless_cluster::SeenApplication;
-use barbless_domain::converge::Scheduler;
-use barbless_domain::event::Failure;
-use barbless_domain::reason::Code;
-use barbless_domain::status::{self, Status, StatusCondition};
+use barbless_lifecycle::converge::Scheduler;
+use barbless_lifecycle::status::{self, Status, StatusCondition};
+use barbless_package::failure::Failure;
+use barbless_package::reason::Code;
 
 use super::applications::Assignment;
 use crate::modules::Modules;

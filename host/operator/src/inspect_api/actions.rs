@@ -5,14 +5,14 @@ use axum::body::{Body, to_bytes};
 use axum::http::HeaderMap;
 use axum::response::{IntoResponse as _, Response};
 use barbless_cluster::{Access, User, crd};
-use barbless_domain::action;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
 use barbless_engine::documents::ActionRequest;
 use barbless_engine::report::Report;
 use barbless_inspect::actions::{self, REQUEST_BYTES};
 use barbless_inspect::query::Scope;
 use barbless_inspect::replica::Replica;
+use barbless_package::hook::action;
+use barbless_package::identity::ApplicationId;
+use barbless_package::reason::Code;
 
 use super::auth::{identify, is_allowed, require};
 use super::{Api, in_time, ownership};

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use axum::http::{HeaderMap, header};
 use barbless_cluster::{Access, Cluster, User};
-use barbless_domain::reason::Code;
 use barbless_engine::report::{Exit, Report};
 use barbless_inspect::leader;
 use barbless_inspect::query::{Query, View};
+use barbless_package::reason::Code;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 

@@ -1,9 +1,9 @@
 //! Whether this replica has the state that a query asks for.
 
-use barbless_domain::reason::Code;
-use barbless_domain::shard::Shard;
 use barbless_engine::report::Report;
 use barbless_inspect::query::{Query, Scope};
+use barbless_package::reason::Code;
+use barbless_package::replicas::shard::Shard;
 
 use crate::shared::Shared;
 

@@ -4,13 +4,13 @@ use std::path::Path;
 
 use barbless_catalog::LOCAL;
 use barbless_cluster::Cluster;
-use barbless_domain::converge::Scheduler;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::requirement::Platform;
-use barbless_domain::shard::Shard;
 use barbless_engine::format::text_of;
 use barbless_engine::reconciler::{Handle, Services};
 use barbless_inspect::replica::Replica;
+use barbless_lifecycle::converge::Scheduler;
+use barbless_package::identity::ApplicationId;
+use barbless_package::package::requirement::Platform;
+use barbless_package::replicas::shard::Shard;
 use serde_json::Value;
 
 use crate::modules::Modules;

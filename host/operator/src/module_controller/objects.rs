@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, MODULE, SeenModule, WatchEvent, WatchSpec, crd};
-use barbless_domain::converge::Provided;
-use barbless_domain::requirement::parse_version;
+use barbless_lifecycle::converge::Provided;
+use barbless_package::package::requirement::parse_version;
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use serde_json::Value;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::MODULE_CONFIG;
-use barbless_domain::converge::ModuleId;
-use barbless_domain::package::PackageSource;
 use barbless_engine::reconciler::Loan;
+use barbless_lifecycle::converge::ModuleId;
+use barbless_package::package::PackageSource;
 use futures::{FutureExt as _, StreamExt as _};
 
 use super::objects::Objects;

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use barbless_cluster::crd::{self, ModuleSpec};
 use barbless_cluster::{Cluster, Error, EventType, MODULE, SeenModule};
-use barbless_domain::approval::{PendingDecision, PendingSubject};
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::identity::{ApplicationId, ObjectRef};
 use barbless_engine::reconciler::{self, Instance, Services, cluster_failure};
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_release::approval::{PendingDecision, PendingSubject};
 
 pub(super) async fn purge(services: Arc<Services>, instance: Instance) -> Result<(), Failure> {
     let id = instance.id.clone();

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_cluster::SeenModule;
-use barbless_domain::converge::{Input, ModuleId, ModuleInput};
 use barbless_engine::reconciler::Handle;
+use barbless_lifecycle::converge::{Input, ModuleId, ModuleInput};
 use futures::future::join_all;
 use tokio::sync::mpsc::UnboundedReceiver;
 

@@ -1,4 +1,4 @@
-//! Issues, stores, publishes and serves certificates, as [`barbless_domain::rotation`] decides.
+//! Issues, stores, publishes and serves certificates, as [`barbless_package::replicas::rotation`] decides.
 //!
 //! Every replica does all of it, leader or not: the webhook must answer while there is no leader. Writes name the version
 //! that they replace, so of two replicas one wins and the other takes what it wrote.
@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::TrustStore;
-use barbless_domain::queue::{Backoff, Time};
-use barbless_domain::reason::Code;
-use barbless_domain::rotation::{self, Generation};
-use barbless_domain::webhook::registration::{Endpoint, Origin};
 use barbless_engine::reconciler;
 use barbless_engine::report::Report;
+use barbless_package::hook::webhook::registration::{Endpoint, Origin};
+use barbless_package::queue::{Backoff, Time};
+use barbless_package::reason::Code;
+use barbless_package::replicas::rotation::{self, Generation};
 use futures::{FutureExt as _, StreamExt as _};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, KeyUsagePurpose};
 use rustls::pki_types::pem::PemObject as _;
@@ -167,7 +167,7 @@ impl Certificates {
         }
         let key = match kept.iter().find(|it| !it.webhook_key.is_empty()) {
             Some(older) => older.webhook_key.clone(),
-            None => barbless_domain::values::digest(
+            None => barbless_package::values::digest(
                 &KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?.serialize_pem().into(),
             ),
         };

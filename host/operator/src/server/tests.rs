@@ -1,8 +1,8 @@
 use std::time::Duration;
 
 use barbless_devcluster::{Config, DevCluster};
-use barbless_domain::queue::Time;
-use barbless_domain::rotation::{LIFETIME, OVERLAP, RENEW_BEFORE};
+use barbless_package::queue::Time;
+use barbless_package::replicas::rotation::{LIFETIME, OVERLAP, RENEW_BEFORE};
 use base64::Engine as _;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

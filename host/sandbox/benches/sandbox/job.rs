@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
-use barbless_domain::grant::Grant;
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::patch_collector::Action;
-use barbless_domain::run::{Instance, RunInput, RunOutcome, Snapshot, SnapshotItem, SnapshotState};
+use barbless_package::grant::Grant;
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::identity::ApplicationId;
+use barbless_package::patch_collector::Action;
+use barbless_package::run::{Instance, RunInput, RunOutcome, Snapshot, SnapshotItem, SnapshotState};
 use barbless_sandbox::{Prepared, Sandbox};
 use serde_json::{Value, json};
 

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use barbless_domain::run::{RunInput, RunOutcome};
+use barbless_package::run::{RunInput, RunOutcome};
 use barbless_sandbox::{Compiler, Config, Prepared, Sandbox};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 

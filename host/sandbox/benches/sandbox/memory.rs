@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
-use barbless_domain::run::RunInput;
+use barbless_package::run::RunInput;
 use barbless_sandbox::{Compiler, Config, Prepared, Sandbox};
 use serde::{Deserialize, Serialize};
 

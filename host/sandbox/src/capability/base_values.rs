@@ -1,6 +1,6 @@
 //! `base-values`: the values without what hooks have set. It is linked with `values`.
 
-use barbless_domain::external::{Request, Response};
+use barbless_package::run::external::{Request, Response};
 use serde_json::Value;
 use wasmtime::Result;
 use wasmtime::component::{HasSelf, Linker};

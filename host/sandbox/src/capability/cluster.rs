@@ -1,6 +1,6 @@
 //! `cluster`: reads during a run. The grant is checked by whoever answers them.
 
-use barbless_domain::external::{Collection, Request, Response, Selectors};
+use barbless_package::run::external::{Collection, Request, Response, Selectors};
 use serde_json::Value;
 use wasmtime::Result;
 use wasmtime::component::HasSelf;

@@ -1,6 +1,6 @@
 //! `crds`: the objects in `crds/`. They are large, so they are a request, and only a run that reads them records them.
 
-use barbless_domain::external::{Request, Response};
+use barbless_package::run::external::{Request, Response};
 use serde_json::Value;
 use wasmtime::Result;
 use wasmtime::component::{HasSelf, Linker};

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_domain::run::LogLevel;
+use barbless_package::run::LogLevel;
 use barbless_sdk::certificates::{self, Certificates, KeyPair, Spec};
 use barbless_sdk::clock::Timestamp;
 use barbless_sdk::{Error, password_hashes};

@@ -1,6 +1,6 @@
 //! `http`: requests during a run. Hosts and addresses are checked by whoever sends them.
 
-use barbless_domain::external::{HttpRequest, HttpResponse, Request, Response};
+use barbless_package::run::external::{HttpRequest, HttpResponse, Request, Response};
 use wasmtime::Result;
 use wasmtime::component::HasSelf;
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use barbless_domain::limits::{GuestLimits, Limit};
-use barbless_domain::run::{LogLevel, LogLine, Panic};
+use barbless_package::limits::{GuestLimits, Limit};
+use barbless_package::run::{LogLevel, LogLine, Panic};
 use wasmtime::Result;
 use wasmtime::component::HasSelf;
 

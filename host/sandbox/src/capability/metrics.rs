@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use barbless_domain::run::{Measurement, MetricKind};
+use barbless_package::run::{Measurement, MetricKind};
 use wasmtime::Result;
 use wasmtime::component::HasSelf;
 

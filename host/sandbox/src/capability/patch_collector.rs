@@ -1,11 +1,11 @@
 //! `patch-collector`: operations are parsed as they arrive, within the run's time and its budget for output.
 
-use barbless_domain::identity::{BadName, Gvk, ObjectRef};
-use barbless_domain::json::{DocumentBudget, text_length};
-use barbless_domain::limits::Limit;
-use barbless_domain::package::document::Document;
-use barbless_domain::patch_collector::{Action, Operation, Propagation, Subresource};
-use barbless_domain::run::{LogLevel, RunEnd, RunOutcome};
+use barbless_package::identity::{BadName, Gvk, ObjectRef};
+use barbless_package::json::{DocumentBudget, text_length};
+use barbless_package::limits::Limit;
+use barbless_package::package::document::Document;
+use barbless_package::patch_collector::{Action, Operation, Propagation, Subresource};
+use barbless_package::run::{LogLevel, RunEnd, RunOutcome};
 use serde_json::Value;
 use wasmtime::Result;
 use wasmtime::component::{HasSelf, Resource};

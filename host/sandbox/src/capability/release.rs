@@ -1,6 +1,6 @@
 //! `release`: the release, the plan and the failure of a lifecycle run. It is linked with `snapshots`.
 
-use barbless_domain::run::facts::{ChangeType, ObjectChange, RevisionAction};
+use barbless_package::run::facts::{ChangeType, ObjectChange, RevisionAction};
 use wasmtime::Result;
 use wasmtime::component::{HasSelf, Linker};
 

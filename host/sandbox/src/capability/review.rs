@@ -1,10 +1,10 @@
 //! `review`: the request of a webhook run, and its answer.
 
-use barbless_domain::hook::Trigger;
-use barbless_domain::json::DocumentBudget;
-use barbless_domain::limits::{STATUS_MESSAGE_BYTES, WEBHOOK_ANSWER_BYTES, WEBHOOK_WARNINGS};
-use barbless_domain::run::{RunEnd, RunOutcome};
-use barbless_domain::webhook::{Reply, Review};
+use barbless_package::hook::Trigger;
+use barbless_package::hook::webhook::{Reply, Review};
+use barbless_package::json::DocumentBudget;
+use barbless_package::limits::{STATUS_MESSAGE_BYTES, WEBHOOK_ANSWER_BYTES, WEBHOOK_WARNINGS};
+use barbless_package::run::{RunEnd, RunOutcome};
 use serde_json::Value;
 use wasmtime::Result;
 use wasmtime::component::HasSelf;

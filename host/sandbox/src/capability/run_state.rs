@@ -1,7 +1,7 @@
 //! `run-state`: the deletion of the application, and the last failure for an object. It is linked with `snapshots`.
 
-use barbless_domain::external::{Request, Response};
-use barbless_domain::run::facts::{RunFailure, RunState};
+use barbless_package::run::external::{Request, Response};
+use barbless_package::run::facts::{RunFailure, RunState};
 use wasmtime::Result;
 use wasmtime::component::{HasSelf, Linker};
 

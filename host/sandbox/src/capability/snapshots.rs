@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_domain::limits::Limit;
-use barbless_domain::run::{Snapshot, SnapshotItem, SnapshotState, stored};
+use barbless_package::limits::Limit;
+use barbless_package::run::{Snapshot, SnapshotItem, SnapshotState, stored};
 use serde::Serialize;
 use wasmtime::Result;
 use wasmtime::component::{HasSelf, Resource};

@@ -1,6 +1,6 @@
 //! `task`: the change, request or scheduled time of a run, and its Jobs. It is linked with `snapshots`.
 
-use barbless_domain::external::{Request, Response};
+use barbless_package::run::external::{Request, Response};
 use serde_json::Value;
 use wasmtime::Result;
 use wasmtime::component::{HasSelf, Linker};

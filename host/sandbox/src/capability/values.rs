@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::json::budget::MAP_BYTES;
-use barbless_domain::json::{DocumentBudget, JsonError, memory_of, text_length};
-use barbless_domain::run::ValuesChange;
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::json::budget::MAP_BYTES;
+use barbless_package::json::{DocumentBudget, JsonError, memory_of, text_length};
+use barbless_package::run::ValuesChange;
 use serde_json::{Map, Value};
 use wasmtime::Result;
 use wasmtime::component::HasSelf;

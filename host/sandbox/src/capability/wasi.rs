@@ -7,8 +7,8 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use barbless_domain::limits::GuestLimits;
-use barbless_domain::run::LogLevel;
+use barbless_package::limits::GuestLimits;
+use barbless_package::run::LogLevel;
 use bytes::Bytes;
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;

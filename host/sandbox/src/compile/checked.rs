@@ -1,7 +1,7 @@
 //! Validates and compiles a component, and bounds what the host has to load of the result. Time and memory are not bounded
 //! here: a valid component of 1 MB can take gigabytes to validate.
 
-use barbless_domain::limits::GuestLimits;
+use barbless_package::limits::GuestLimits;
 use object::read::elf::ElfFile64;
 use object::{Endianness, Object as _, ObjectSection as _};
 use serde::{Deserialize, Serialize};

@@ -9,8 +9,8 @@ use std::path::Path;
 use std::process::{ExitCode, ExitStatus, Stdio};
 use std::time::Duration;
 
-use barbless_domain::error::is_out_of_space;
-use barbless_domain::limits::GuestLimits;
+use barbless_package::error::is_out_of_space;
+use barbless_package::limits::GuestLimits;
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};

@@ -1,8 +1,8 @@
 //! The world `controller-component`, and the controllers that its export declares.
 
-use barbless_domain::controller::ControllerBinding;
-use barbless_domain::hook::{Binding, HookDeclaration};
-use barbless_domain::limits::HOOKS_PER_PACKAGE;
+use barbless_package::hook::controller::ControllerBinding;
+use barbless_package::hook::{Binding, HookDeclaration};
+use barbless_package::limits::HOOKS_PER_PACKAGE;
 
 use crate::error::LoadError;
 use crate::text::shown;

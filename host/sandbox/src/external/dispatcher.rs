@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::task::Poll;
 use std::time::Duration;
 
-use barbless_domain::external::{HttpRequest, Request, Response};
-use barbless_domain::grant::{Denial, Interface};
+use barbless_package::grant::{Denial, Interface};
+use barbless_package::run::external::{HttpRequest, Request, Response};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 

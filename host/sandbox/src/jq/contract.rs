@@ -1,7 +1,7 @@
 //! What host and evaluator say to each other: what the macro of the engine makes of `host/languages/jq/wit`.
 #![allow(unreachable_pub, reason = "the macro writes `pub` for items of a private module")]
 
-use barbless_domain::run::Panic;
+use barbless_package::run::Panic;
 
 use crate::state::State;
 use crate::text::shown;

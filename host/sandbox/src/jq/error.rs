@@ -1,11 +1,10 @@
 //! Why a jq program is refused, or gives no answer.
 
-use barbless_domain::reason::Code;
-use barbless_domain::run::Clock;
+use barbless_package::reason::Code;
+use barbless_package::run::Clock;
 
 /// Why a jq program is refused, or gives no answer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum JqError {
     /// It is no program, or uses what does not exist here.
     #[error("the jq program is invalid at line {line}, column {column}: {message}")]

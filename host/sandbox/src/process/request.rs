@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use barbless_domain::hook::{HookDeclaration, Projection, READINESS, Stage, Trigger};
-use barbless_domain::run::{RunInput, SnapshotItem, SnapshotState, stored};
-use barbless_domain::values::GLOBAL;
-use barbless_domain::webhook::WebhookKind;
+use barbless_package::hook::webhook::WebhookKind;
+use barbless_package::hook::{HookDeclaration, Projection, READINESS, Stage, Trigger};
+use barbless_package::run::{RunInput, SnapshotItem, SnapshotState, stored};
+use barbless_package::values::GLOBAL;
 use serde_json::{Value, json};
 use wasmtime::component::{ComponentType, Lower};
 

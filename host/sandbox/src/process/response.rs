@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use barbless_domain::declaration::v1::printed::target_kind;
-use barbless_domain::json::JsonError;
-use barbless_domain::package::document::Document;
-use barbless_domain::reason::Code;
-use barbless_domain::run::{MetricKind, RunInput};
+use barbless_package::hook::declaration::v1::printed::target_kind;
+use barbless_package::json::JsonError;
+use barbless_package::package::document::Document;
+use barbless_package::reason::Code;
+use barbless_package::run::{MetricKind, RunInput};
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::value::RawValue;

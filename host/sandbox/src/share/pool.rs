@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
 
-use barbless_domain::share::{FairPool, Holder, Sharing};
+use barbless_package::limits::share::{FairPool, Holder, Sharing};
 
 use super::locked;
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use barbless_domain::json::DocumentBudget;
-use barbless_domain::limits::{GuestLimits, LimitOverrides};
+use barbless_package::json::DocumentBudget;
+use barbless_package::limits::{GuestLimits, LimitOverrides};
 use wasmtime::ResourceLimiterAsync;
 
 use crate::outcome::Stop;

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use barbless_domain::limits::GuestLimits;
+use barbless_package::limits::GuestLimits;
 use barbless_sandbox::{Compiler, Config, LoadError, Sandbox};
 
 use crate::guest::Guest;

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use barbless_domain::grant::{Grant, Interface};
-use barbless_domain::limits::GuestLimits;
-use barbless_domain::run::{Clock, RunEnd, RunInput, RunOutcome};
+use barbless_package::grant::{Grant, Interface};
+use barbless_package::limits::GuestLimits;
+use barbless_package::run::{Clock, RunEnd, RunInput, RunOutcome};
 
 use crate::guest::Guest;
 use crate::host::{application, input, limits, load, sandbox, wait};

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use barbless_domain::grant::Grant;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::limits::{GuestLimits, JqLimits};
+use barbless_package::grant::Grant;
+use barbless_package::identity::ApplicationId;
+use barbless_package::limits::{GuestLimits, JqLimits};
 use barbless_sandbox::share::Resources;
 use barbless_sandbox::{Compiler, Component, Config, Prepared, Sandbox};
 use serde_json::json;
@@ -201,7 +201,10 @@ fn the_output_of_a_run_is_memory_of_its_namespace_until_it_is_dropped() {
 fn waiting_runs_of_the_largest_kind_leave_instances_for_others() {
     struct Silent(AtomicUsize);
     impl barbless_sandbox::Responder for Silent {
-        fn respond<'a>(&'a self, _: &'a barbless_domain::external::Request) -> barbless_sandbox::PendingResponse<'a> {
+        fn respond<'a>(
+            &'a self,
+            _: &'a barbless_package::run::external::Request,
+        ) -> barbless_sandbox::PendingResponse<'a> {
             self.0.fetch_add(1, Ordering::Relaxed);
             Box::pin(std::future::pending())
         }
@@ -218,7 +221,7 @@ fn waiting_runs_of_the_largest_kind_leave_instances_for_others() {
     wasm.extend([4, 0x80 | (nested.len() % 128) as u8, (nested.len() / 128) as u8].into_iter().chain(nested));
     wasm.extend([5, 4, 1, 0, index as u8, 0]);
     let component = wait(sandbox.load(wasm)).unwrap();
-    let grant = Grant { interfaces: barbless_domain::grant::Interface::ALL.into(), ..Grant::with(Vec::new()) };
+    let grant = Grant { interfaces: barbless_package::grant::Interface::ALL.into(), ..Grant::with(Vec::new()) };
     let silent = Arc::new(Silent(AtomicUsize::new(0)));
     wait(async {
         let mut runs = tokio::task::JoinSet::new();

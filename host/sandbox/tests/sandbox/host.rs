@@ -5,11 +5,11 @@ use std::future::Future;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use barbless_domain::grant::Grant;
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::limits::GuestLimits;
-use barbless_domain::run::{Instance, RunInput, RunOutcome};
+use barbless_package::grant::Grant;
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::identity::ApplicationId;
+use barbless_package::limits::GuestLimits;
+use barbless_package::run::{Instance, RunInput, RunOutcome};
 use barbless_sandbox::{Compiler, Component, Config, LoadError, Prepared, Sandbox};
 use serde_json::json;
 

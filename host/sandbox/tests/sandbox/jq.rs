@@ -9,7 +9,7 @@ pub(crate) mod sources;
 
 use std::sync::OnceLock;
 
-use barbless_domain::limits::JqLimits;
+use barbless_package::limits::JqLimits;
 use barbless_sandbox::{Compiler, Config, JqError, JqFilter, Sandbox};
 use sources::{Artefact, FOLDER};
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_domain::limits::GuestLimits;
-use barbless_domain::run::{Clock, RunEnd, RunInput, Snapshot, SnapshotItem, SnapshotState};
+use barbless_package::limits::GuestLimits;
+use barbless_package::run::{Clock, RunEnd, RunInput, Snapshot, SnapshotItem, SnapshotState};
 use serde_json::json;
 
 use crate::guest::Guest;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use barbless_domain::grant::{Grant, Interface};
-use barbless_domain::hook::{Binding, Stage};
+use barbless_package::grant::{Grant, Interface};
+use barbless_package::hook::{Binding, Stage};
 use barbless_sandbox::{LoadError, PrepareError, World};
 
 use crate::guest::{Guest, component};

@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use barbless_domain::grant::Grant;
-use barbless_domain::run::{Clock, RunEnd};
+use barbless_package::grant::Grant;
+use barbless_package::run::{Clock, RunEnd};
 use barbless_sandbox::{Compiler, Config, Sandbox, record_local_build};
 use sha2::{Digest as _, Sha256};
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use barbless_domain::hook::{Change, Trigger, WatchEventType};
-use barbless_domain::run::{
+use barbless_package::hook::{Change, Trigger, WatchEventType};
+use barbless_package::run::{
     HookError, LogLevel, Panic, RunEnd, RunInput, Snapshot, SnapshotItem, SnapshotState, ValuesChange,
 };
 use serde_json::json;
@@ -391,7 +391,7 @@ fn two_runs_share_nothing_also_after_a_trap() {
 fn a_caller_that_goes_away_ends_the_guest_and_frees_its_place() {
     let looping = prepare(&Guest::run("(loop $l br $l)"));
     // A guest that went on would keep its place for an hour.
-    let looping = looping.with_limits(&barbless_domain::limits::GuestLimits {
+    let looping = looping.with_limits(&barbless_package::limits::GuestLimits {
         cpu_ms: 3_600_000,
         wall_ms: 3_600_000,
         ..crate::host::limits()

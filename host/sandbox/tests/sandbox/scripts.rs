@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use barbless_domain::external::{Exchange, Request, Response};
-use barbless_domain::grant::{Grant, Interface};
-use barbless_domain::limits::{GuestLimits, LimitOverrides};
+use barbless_package::grant::{Grant, Interface};
+use barbless_package::limits::{GuestLimits, LimitOverrides};
+use barbless_package::run::external::{Exchange, Request, Response};
 use barbless_sandbox::script::{SOURCE_BYTES, attach, split};
 use barbless_sandbox::{Compiler, Component, Config, LoadError, Recorded, Sandbox, facts};
 use sha2::{Digest as _, Sha256};

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use barbless_domain::grant::{Grant, Interface};
-use barbless_domain::limits::GuestLimits;
-use barbless_domain::run::{Clock, LogLevel, RunEnd, RunInput};
+use barbless_package::grant::{Grant, Interface};
+use barbless_package::limits::GuestLimits;
+use barbless_package::run::{Clock, LogLevel, RunEnd, RunInput};
 
 use crate::guest::Guest;
 use crate::host::{application, input, limits, load, prepare, run, run_with, sandbox, wait};

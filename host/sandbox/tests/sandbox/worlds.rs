@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use barbless_domain::run::RunEnd;
+use barbless_package::run::RunEnd;
 use barbless_sandbox::{AssessedStatus, CallError, Health, Verdict, World};
 use serde_json::json;
 

@@ -1,18 +1,18 @@
 //! `barbless approve`: approves the permissions or the deletion that an application waits for.
 
 use barbless_cluster::crd::PendingApproval;
-use barbless_domain::approval::APPROVE_DELETION;
-use barbless_domain::grant::Permission;
-use barbless_domain::grant::approval::ApprovalRequest;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
-use barbless_domain::release::scope::{PlanScope, outdated, overtaken};
 use barbless_engine::documents::{DeletionReview, PermissionReview, ReviewedPlan};
 use barbless_engine::format::spelled;
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_inspect::errors::refusal;
 use barbless_inspect::query::Scope;
 use barbless_inspect::status;
+use barbless_package::grant::Permission;
+use barbless_package::grant::approval::ApprovalRequest;
+use barbless_package::identity::ApplicationId;
+use barbless_package::reason::Code;
+use barbless_release::approval::APPROVE_DELETION;
+use barbless_release::release::scope::{PlanScope, outdated, overtaken};
 use serde::Serialize;
 use serde_json::Value;
 

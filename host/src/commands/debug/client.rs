@@ -9,11 +9,11 @@ use std::time::Duration;
 use axum::body::{Body, to_bytes};
 use axum::http::{Request, StatusCode, header};
 use barbless_cluster::TrustStore;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
-use barbless_domain::shard::Shard;
 use barbless_engine::documents::{self, List};
 use barbless_engine::report::Report;
+use barbless_package::identity::ApplicationId;
+use barbless_package::reason::Code;
+use barbless_package::replicas::shard::Shard;
 
 use barbless_engine::setup::{self, Authentication};
 use barbless_inspect::endpoint::{ADDRESS_ANNOTATION, PORT_ANNOTATION, SERVER_NAME, TUNNEL_PATH, TUNNEL_PROTOCOL};

@@ -4,9 +4,9 @@ use std::net::SocketAddr;
 
 use axum::body::Body;
 use axum::http::{Request, header, request};
-use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
 use barbless_inspect::query::Query;
+use barbless_package::reason::Code;
 use secrecy::{ExposeSecret as _, SecretString};
 use serde_json::Value;
 use tokio::net::TcpStream;

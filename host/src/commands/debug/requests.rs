@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use barbless_domain::application::AnnotationRequests;
-use barbless_domain::attachment;
-use barbless_domain::request::{RETRY, SKIP_DELETE_HOOKS, SKIP_HOOKS};
 use barbless_engine::documents::AnnotationChange;
 use barbless_engine::report::Report;
 use barbless_inspect::errors::{not_found, refusal};
 use barbless_inspect::query::{Options, Query, Scope, View};
 use barbless_inspect::{leader, status};
+use barbless_package::attachment;
+use barbless_package::request::{RETRY, SKIP_DELETE_HOOKS, SKIP_HOOKS};
+use barbless_release::application::AnnotationRequests;
 use serde::Deserialize;
 
 use super::Session;

@@ -1,14 +1,14 @@
 //! `barbless get values`, `manifest`, `notes` and `attachments`: what the record of a revision has.
 
 use barbless_cluster::Record;
-use barbless_domain::attachment::{self, AttachmentSpec};
-use barbless_domain::reason::Code;
-use barbless_domain::sensitive::prevent_apply;
 use barbless_engine::documents::{List, RenderedObject};
 use barbless_engine::redaction::revisions::RevisionMask;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_inspect::errors::refusal;
+use barbless_package::attachment::{self, AttachmentSpec};
+use barbless_package::reason::Code;
+use barbless_package::values::sensitive::prevent_apply;
 use serde_json::{Value, json};
 
 use super::{Session, text};

@@ -4,8 +4,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use barbless_cluster::Cluster;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
 use barbless_engine::documents::{self, ActionRequest, Diagnosis, List, OperatorStatus, Redacted, SessionInfo};
 use barbless_engine::format::MODULE;
 use barbless_engine::report::{Exit, Report};
@@ -18,6 +16,8 @@ use barbless_inspect::replica::Replica;
 use barbless_inspect::standalone::StandaloneRelease;
 use barbless_inspect::status::{self, Credentials, Operator, Reader};
 use barbless_inspect::{actions, leader, why};
+use barbless_package::identity::ApplicationId;
+use barbless_package::reason::Code;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use barbless_domain::accidents::LifecycleResult;
-use barbless_domain::reason::Code;
-use barbless_domain::run::RunRecord;
 use barbless_engine::report::Report;
+use barbless_package::reason::Code;
+use barbless_package::run::RunRecord;
+use barbless_release::accidents::LifecycleResult;
 use serde::Serialize;
 
 use self::injector::{Accident, AccidentKind, Write};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use barbless_domain::pipeline::App;
-use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
+use barbless_lifecycle::pipeline::App;
+use barbless_package::reason::Code;
 
 use super::{Session, Ui, wait};
 

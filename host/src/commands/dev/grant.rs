@@ -4,10 +4,10 @@
 
 use std::path::Path;
 
-use barbless_domain::configuration::Trust;
-use barbless_domain::package::document::Document;
-use barbless_domain::reason::Code;
 use barbless_engine::report::{Report, failure_of};
+use barbless_package::configuration::Trust;
+use barbless_package::package::document::Document;
+use barbless_package::reason::Code;
 use serde_json::{Map, Value};
 
 use crate::local_package::{Script, is_download};

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use barbless_domain::deckhouse::ignored;
-use barbless_domain::package::Package;
-use barbless_domain::reason::Code;
 use barbless_engine::bundle::platform::read_package;
 use barbless_engine::report::Report;
+use barbless_package::package::Package;
+use barbless_package::package::deckhouse::ignored;
+use barbless_package::reason::Code;
 
 use crate::cli::Dev;
 use crate::local_package::{Unbuilt, build_hooks, build_with};

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use barbless_cluster::Cluster;
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::leftovers::Leftovers;
 use barbless_engine::report::Report;
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_release::leftovers::Leftovers;
 use serde_json::Value;
 
 /// How long the garbage of a deleted application may take to be collected.

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use barbless_domain::blocking::is_allowed_failure;
-use barbless_domain::pipeline::App;
 use barbless_engine::progress::{Notice, Notices, describe_hook_run};
+use barbless_lifecycle::blocking::is_allowed_failure;
+use barbless_lifecycle::pipeline::App;
 use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::{RecvError, TryRecvError};
 

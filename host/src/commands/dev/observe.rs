@@ -1,10 +1,10 @@
 //! What `Application`s say: to the loop, if it is the one that `dev` looks after, and to the users of the others.
 
 use barbless_cluster::{ApplicationEvent, Cluster, MalformedApplication, SeenApplication};
-use barbless_domain::event::Failure;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
 use barbless_engine::reconciler::{Handle, SpecObserver};
+use barbless_package::failure::Failure;
+use barbless_package::identity::ApplicationId;
+use barbless_package::reason::Code;
 use futures::StreamExt as _;
 
 /// Tells the loop what the `Application` says, and the users of others that nobody looks after them.
@@ -22,7 +22,7 @@ pub(super) async fn observe(cluster: Cluster, id: ApplicationId, package: String
         };
         let Some(event) = event else { return };
         for Unserved { namespace, name, generation, why } in unserved(&event, &id, &package) {
-            let status = barbless_domain::status::refused(generation, &why);
+            let status = barbless_lifecycle::status::refused(generation, &why);
             match cluster.write_refusal((&namespace, &name), &status, jiff::Timestamp::now()).await {
                 Ok(false) => {}
                 Ok(true) => tracing::warn!(namespace, name, why = why.message, "an Application is not managed"),

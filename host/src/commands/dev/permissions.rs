@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use barbless_domain::grant::Permission;
-use barbless_domain::grant::needs::permission_list;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::package::{Manifest, PackageType};
 use barbless_engine::reconciler::PermissionSink;
 use barbless_engine::report::Report;
+use barbless_package::grant::Permission;
+use barbless_package::grant::needs::permission_list;
+use barbless_package::identity::ApplicationId;
+use barbless_package::package::{Manifest, PackageType};
 
 use crate::cli::AttachFlags;
 use crate::commands::permissions::manifest;

@@ -5,11 +5,6 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use barbless_cluster::Cluster;
-use barbless_domain::configuration::KIND;
-use barbless_domain::grant::needs::as_requested;
-use barbless_domain::package::{Manifest, PackageType};
-use barbless_domain::reason::Code;
-use barbless_domain::requirement::Platform;
 use barbless_engine::bundle::platform;
 use barbless_engine::process::interrupted;
 use barbless_engine::report::{Exit, Report};
@@ -17,6 +12,11 @@ use barbless_engine::setup;
 use barbless_operator::config::{self, Config};
 use barbless_operator::controller::Operator;
 use barbless_operator::shared::{LEASE, Shared};
+use barbless_package::configuration::KIND;
+use barbless_package::grant::needs::as_requested;
+use barbless_package::package::requirement::Platform;
+use barbless_package::package::{Manifest, PackageType};
+use barbless_package::reason::Code;
 use clap::{Args as _, FromArgMatches as _};
 use serde_json::{Map, Value, json};
 use tokio_util::sync::CancellationToken;
@@ -109,7 +109,7 @@ pub(crate) async fn run(args: &Dev) -> Result<Exit, Report> {
     let (operated, lived) = tokio::join!(operating, living);
     let cut_short = || match args.once {
         true => Err(Report::new(Code::Interrupted.as_str(), "stopped by the user")),
-        false => Ok(barbless_domain::leftovers::Leftovers::default()),
+        false => Ok(barbless_release::leftovers::Leftovers::default()),
     };
     let result = operated.and(Box::pin(session.close()).await).and(lived.unwrap_or_else(cut_short));
     let result = result.and_then(|leftovers| writer.result().map(|()| leftovers));

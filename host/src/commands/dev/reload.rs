@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use barbless_domain::attachment::FIELDS;
-use barbless_domain::package::Package;
-use barbless_domain::reason::Code;
 use barbless_engine::bundle::platform::read_package;
 use barbless_engine::process::blocking;
 use barbless_engine::report::{Report, failure_of};
+use barbless_package::attachment::FIELDS;
+use barbless_package::package::Package;
+use barbless_package::reason::Code;
 use serde_json::json;
 use tokio::time::Instant;
 

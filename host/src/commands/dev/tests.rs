@@ -1,6 +1,6 @@
 //! What a user of `dev` is told.
 
-use barbless_domain::status::Summary;
+use barbless_lifecycle::status::Summary;
 
 use super::*;
 

@@ -5,11 +5,11 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
 use barbless_engine::reconciler::{Handle, Services};
 use barbless_engine::report::Report;
 use barbless_inspect::replica::Replica;
+use barbless_package::identity::ApplicationId;
+use barbless_package::reason::Code;
 use tokio::sync::watch;
 
 use crate::cli::Dev;

@@ -6,10 +6,10 @@
 use std::path::Path;
 use std::time::Duration;
 
-use barbless_domain::reason::Code;
 use barbless_engine::health::{HealthChecks, files};
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_health::{Case, Checks, Health, Limits, cases};
+use barbless_package::reason::Code;
 use serde::Serialize;
 use serde_json::json;
 

@@ -1,17 +1,17 @@
 //! Moves the values of an adopted Helm release into the manifests for Git, so that nothing else decides about the release.
 
-use barbless_domain::gitops::SUBSTITUTE;
-use barbless_domain::grant::policy::USABLE_BY;
-use barbless_domain::install::settings_secret::SplitSettings;
-use barbless_domain::json::merge;
-use barbless_domain::release::adoption::{inherited_values, value_pointers};
-use barbless_domain::release::integers::Integers;
-use barbless_domain::request::RESET_VALUES;
-use barbless_domain::settings_from::merge_sources;
 use barbless_engine::format::list;
 use barbless_engine::reconciler::Prediction;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::{Report, printable};
+use barbless_lifecycle::install::settings_secret::SplitSettings;
+use barbless_package::grant::policy::USABLE_BY;
+use barbless_package::json::merge;
+use barbless_package::manifest::gitops::SUBSTITUTE;
+use barbless_package::request::RESET_VALUES;
+use barbless_package::values::settings_from::merge_sources;
+use barbless_release::release::adoption::{inherited_values, value_pointers};
+use barbless_release::release::integers::Integers;
 use serde_json::{Map, Value, json};
 
 use super::application::Draft;

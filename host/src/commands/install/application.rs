@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 
 use barbless_cluster::crd::ReleaseSettings;
 use barbless_cluster::{Record, SeenApplication};
-use barbless_domain::attachment::{self, AttachmentSpec};
-use barbless_domain::install::answer::status_of;
-use barbless_domain::install::application_name;
-use barbless_domain::install::rollback_status::reports_rollback;
-use barbless_domain::reason::Code;
-use barbless_domain::release::scope::{InputDigests, options_digest};
-use barbless_domain::request::{
-    COMMAND, CONFIRMED_PLAN, FORCE_CONFLICTS, RESET_VALUES, ROLLBACK_CLEARED, ROLLBACK_TO, TAKE_OVER, UPGRADE,
-};
 use barbless_engine::format::list;
 use barbless_engine::report::{Exit, Report};
+use barbless_lifecycle::install::answer::status_of;
+use barbless_lifecycle::install::application_name;
+use barbless_lifecycle::install::rollback_status::reports_rollback;
+use barbless_package::attachment::{self, AttachmentSpec};
+use barbless_package::reason::Code;
+use barbless_package::request::{
+    COMMAND, CONFIRMED_PLAN, FORCE_CONFLICTS, RESET_VALUES, ROLLBACK_CLEARED, ROLLBACK_TO, TAKE_OVER, UPGRADE,
+};
+use barbless_release::release::scope::{InputDigests, options_digest};
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 

@@ -1,16 +1,16 @@
 //! The ApplicationApprovals that `install` and `upgrade` create for the operator.
 
 use barbless_cluster::{Record, approval_object, attachment_approval_object};
-use barbless_domain::attachment::policy::AttachmentRequest;
-use barbless_domain::grant::Permission;
-use barbless_domain::grant::approval::ApprovalRequest;
-use barbless_domain::install::approvals::{
-    ApprovalAction, is_revoked_for_neighbour, of_attachments, of_permissions, would_cover_neighbour,
-};
-use barbless_domain::release::scope::ReleaseOwner;
-use barbless_domain::release::{ReleaseIdentity, ReleaseStatus};
 use barbless_engine::format::text_of;
 use barbless_engine::report::Report;
+use barbless_lifecycle::install::approvals::{
+    ApprovalAction, is_revoked_for_neighbour, of_attachments, of_permissions, would_cover_neighbour,
+};
+use barbless_package::attachment::policy::AttachmentRequest;
+use barbless_package::grant::Permission;
+use barbless_package::grant::approval::ApprovalRequest;
+use barbless_release::release::scope::ReleaseOwner;
+use barbless_release::release::{ReleaseIdentity, ReleaseStatus};
 use serde_json::Value;
 
 use super::preview::Preview;

@@ -1,8 +1,8 @@
 //! Binds a command and the operator to the plan that was confirmed.
 
-use barbless_domain::application::{ApplicationInput, Confirmation};
-use barbless_domain::release::scope::{PlanScope, outdated};
 use barbless_engine::report::Report;
+use barbless_release::application::{ApplicationInput, Confirmation};
+use barbless_release::release::scope::{PlanScope, outdated};
 use serde_json::Value;
 
 use super::preview::Preview;
@@ -54,7 +54,7 @@ pub(super) fn for_operator(application: &Value, shown: &PlanScope) -> Result<Opt
 
 #[cfg(test)]
 mod tests {
-    use barbless_domain::release::scope::{InputDigests, ReleaseOwner};
+    use barbless_release::release::scope::{InputDigests, ReleaseOwner};
     use serde_json::json;
 
     use super::*;

@@ -3,8 +3,8 @@
 //! Each command has two backends. One writes a request and waits in [`super::wait`], and the other runs
 //! [`super::standalone::reconcile`].
 
-use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
+use barbless_package::reason::Code;
 
 use super::terminal;
 

@@ -3,14 +3,14 @@
 use std::path::PathBuf;
 
 use barbless_cluster::{Cluster, Record, UnownedObjects};
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::event::Failure;
-use barbless_domain::grant::Permission;
-use barbless_domain::package::PackageSource;
-use barbless_domain::reason::Code;
 use barbless_engine::bundle::Bundles;
 use barbless_engine::reconciler::InstallRole;
 use barbless_engine::report::{Exit, Report};
+use barbless_package::failure::Failure;
+use barbless_package::grant::Permission;
+use barbless_package::package::PackageSource;
+use barbless_package::reason::Code;
+use barbless_release::application::ApplicationInput;
 use futures::future::BoxFuture;
 use serde_json::Value;
 

@@ -1,9 +1,9 @@
 //! The login of `--username`, as the operator gets it.
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::install::may_renew_login;
-use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
+use barbless_lifecycle::install::may_renew_login;
+use barbless_package::identity::ObjectRef;
+use barbless_package::reason::Code;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
 

@@ -1,16 +1,16 @@
 //! `install -o yaml`: the objects for the operator, to keep in Git.
 
 use barbless_cluster::Cluster;
-use barbless_domain::gitops::{GitOwner, SUBSTITUTE, TRACKING_ID};
-use barbless_domain::grant::approval::ApprovalRequest;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::install::approvals::{ApprovalAction, of_attachments};
-use barbless_domain::install::label_tracking::check_label_tracking;
-use barbless_domain::reason::Code;
-use barbless_domain::request::AWAIT_PACKAGE;
 use barbless_engine::reconciler::{Grants, Purpose};
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::review::{Change, Review};
+use barbless_lifecycle::install::approvals::{ApprovalAction, of_attachments};
+use barbless_lifecycle::install::label_tracking::check_label_tracking;
+use barbless_package::grant::approval::ApprovalRequest;
+use barbless_package::identity::ApplicationId;
+use barbless_package::manifest::gitops::{GitOwner, SUBSTITUTE, TRACKING_ID};
+use barbless_package::reason::Code;
+use barbless_package::request::AWAIT_PACKAGE;
 use serde_json::{Value, json};
 
 use super::application::Draft;

@@ -1,13 +1,13 @@
 //! Writes the objects from which the operator installs a release.
 
-use barbless_domain::application::RollbackOnFailure;
-use barbless_domain::install::ApplicationWrite;
-use barbless_domain::install::recovery::Recovery;
-use barbless_domain::outage::is_unserved;
-use barbless_domain::reason::Code;
 use barbless_engine::format::list;
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_inspect::status::Operator;
+use barbless_lifecycle::install::ApplicationWrite;
+use barbless_lifecycle::install::recovery::Recovery;
+use barbless_package::error::outage::is_unserved;
+use barbless_package::reason::Code;
+use barbless_release::application::RollbackOnFailure;
 
 use super::application::Draft;
 use super::approvals::Approvals;

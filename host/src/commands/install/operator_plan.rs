@@ -1,9 +1,9 @@
 //! Asks the operator for the plan of a draft. Only it knows its required extensions, grants, platform and pinned archives.
 
-use barbless_domain::reason::Code;
 use barbless_engine::report::{Report, printable};
 use barbless_engine::review::{DraftRequest, DraftResponse, PlanSource, ProblemPart};
 use barbless_inspect::status::Operator;
+use barbless_package::reason::Code;
 
 use super::application::Draft;
 use super::preview::{self, Preview};

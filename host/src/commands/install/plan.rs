@@ -1,13 +1,13 @@
 //! `barbless plan` for an application in a cluster: the dry run of `upgrade --install`, with all of its problems shown.
 
-use barbless_domain::install::ApplicationWrite;
-use barbless_domain::limits::LimitOverrides;
-use barbless_domain::reason::Code;
-use barbless_domain::release::ReleaseStatus;
 use barbless_engine::reconciler::{self, DeletionApproval};
 use barbless_engine::report::Exit;
 use barbless_engine::report::Report;
 use barbless_engine::review::Review;
+use barbless_lifecycle::install::ApplicationWrite;
+use barbless_package::limits::LimitOverrides;
+use barbless_package::reason::Code;
+use barbless_release::release::ReleaseStatus;
 
 use super::application::Draft;
 use super::operator_plan::{OperatorPlan, PlanQuery, fall_back};

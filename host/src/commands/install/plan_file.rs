@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use barbless_domain::grant::difference::describe;
-use barbless_domain::reason::Code;
-use barbless_domain::release::scope::with_changes;
-use barbless_domain::release::scope::{InputDigests, PlanScope, outdated};
 use barbless_engine::report::{Exit, Report};
+use barbless_package::grant::difference::describe;
+use barbless_package::reason::Code;
+use barbless_release::release::scope::with_changes;
+use barbless_release::release::scope::{InputDigests, PlanScope, outdated};
 use serde_json::{Value, json};
 
 use super::plan_key::KeySource;

@@ -1,10 +1,10 @@
 //! The key of the digests in a saved plan: the UID of an object. The commands can read it, and a reader of the file cannot.
 
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::reason::Code;
-use barbless_domain::release::digest;
-use barbless_domain::release::scope::outdated;
 use barbless_engine::report::Report;
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::reason::Code;
+use barbless_release::release::digest;
+use barbless_release::release::scope::outdated;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 

@@ -3,17 +3,6 @@
 use std::sync::Arc;
 
 use barbless_cluster::Cluster;
-use barbless_domain::approval::{APPROVAL_REQUIRED, PendingDeletion};
-use barbless_domain::attachment::policy::AttachmentRequest;
-use barbless_domain::catalogue::LOCAL;
-use barbless_domain::configuration::Configuration;
-use barbless_domain::grant::Permission;
-use barbless_domain::grant::approval::ApprovalRequest;
-use barbless_domain::hook::HookDeclaration;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
-use barbless_domain::release::scope::PlanScope;
-use barbless_domain::release::scope::ReleaseOwner;
 use barbless_engine::bundle::Folder;
 use barbless_engine::reconciler::{
     ApprovalSource, AutoGrant, DeletionApproval, DraftSubject, Grants, InstallRole, Instance, Purpose, Role,
@@ -21,6 +10,17 @@ use barbless_engine::reconciler::{
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::review::{DraftPlan, PlanSource, ProblemPart, Review};
+use barbless_package::attachment::policy::AttachmentRequest;
+use barbless_package::catalogue::LOCAL;
+use barbless_package::configuration::Configuration;
+use barbless_package::grant::Permission;
+use barbless_package::grant::approval::ApprovalRequest;
+use barbless_package::hook::HookDeclaration;
+use barbless_package::identity::ApplicationId;
+use barbless_package::reason::Code;
+use barbless_release::approval::{APPROVAL_REQUIRED, PendingDeletion};
+use barbless_release::release::scope::PlanScope;
+use barbless_release::release::scope::ReleaseOwner;
 use tokio::sync::watch;
 
 use super::adopted::AdoptedValues;

@@ -4,21 +4,21 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use barbless_cluster::Record;
-use barbless_domain::application::{RollbackOnFailure, UndoExtent};
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::install::recovery::{
-    PriorState, Recovery, has_applied_spec, last_success, rollback_target, undo_request,
-};
-use barbless_domain::outage::{is_inconclusive, is_unserved};
-use barbless_domain::reason::Code;
-use barbless_domain::release::ReleaseStatus;
-use barbless_domain::release::data_loss::may_own_claims;
-use barbless_domain::request::{FORCE_CONFLICTS, RESET_VALUES, UPGRADE};
 use barbless_engine::format::text_of;
 use barbless_engine::reconciler::check_automatic_rollback;
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::review::Change;
 use barbless_inspect::query::Scope;
+use barbless_lifecycle::install::recovery::{
+    PriorState, Recovery, has_applied_spec, last_success, rollback_target, undo_request,
+};
+use barbless_package::error::outage::{is_inconclusive, is_unserved};
+use barbless_package::identity::ObjectRef;
+use barbless_package::reason::Code;
+use barbless_package::request::{FORCE_CONFLICTS, RESET_VALUES, UPGRADE};
+use barbless_release::application::{RollbackOnFailure, UndoExtent};
+use barbless_release::release::ReleaseStatus;
+use barbless_release::release::data_loss::may_own_claims;
 use serde_json::Value;
 
 use super::preview::Preview;

@@ -4,14 +4,14 @@ use std::fmt;
 use std::sync::Arc;
 
 use barbless_cluster::{Record, RecordSnapshot, ReleaseStore, UnownedObjects, crd};
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::install::{ApplicationWrite, git_warning};
-use barbless_domain::reason::Code;
-use barbless_domain::release::scope::ReleaseOwner;
-use barbless_domain::release::{ReleaseStatus, helm_marks};
 use barbless_engine::documents::Revision;
 use barbless_engine::report::{Exit, Report};
 use barbless_inspect::query::{Options, Query, Scope, View};
+use barbless_lifecycle::install::{ApplicationWrite, git_warning};
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::reason::Code;
+use barbless_release::release::scope::ReleaseOwner;
+use barbless_release::release::{ReleaseStatus, helm_marks};
 use serde_json::{Value, json};
 
 use super::preview::Preview;

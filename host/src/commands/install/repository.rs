@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use barbless_cluster::crd;
-use barbless_domain::catalogue::usage::Kind;
-use barbless_domain::catalogue::{LOCAL, METADATA_LOADED, ON_DEMAND_ANNOTATION, SCAN_ANNOTATION, VersionId};
-use barbless_domain::install::{
+use barbless_engine::format::{list, text_of};
+use barbless_engine::report::Report;
+use barbless_lifecycle::install::{
     RepositoryChoice, check_pin, choose_repository, is_same_source, offering, other_manager, repository_name,
     with_later_versions,
 };
-use barbless_domain::reason::Code;
-use barbless_engine::format::{list, text_of};
-use barbless_engine::report::Report;
+use barbless_package::catalogue::usage::Kind;
+use barbless_package::catalogue::{LOCAL, METADATA_LOADED, ON_DEMAND_ANNOTATION, SCAN_ANNOTATION, VersionId};
+use barbless_package::reason::Code;
 use futures::future::OptionFuture;
 use serde_json::{Value, json};
 use tokio::time::Instant;

@@ -1,10 +1,10 @@
 //! `barbless rollback`: asks the operator for an earlier revision by the annotation `rollback-to`, or applies it without one.
 
-use barbless_domain::release::history::NoSuchRevision;
 use barbless_engine::documents::{Revision, RollbackPlan, RollbackResult};
 use barbless_engine::format::spelled;
 use barbless_engine::report::{Exit, Report};
 use barbless_inspect::releases::Release;
+use barbless_release::release::history::NoSuchRevision;
 
 use super::flow::{self, Consent};
 use super::release::history;

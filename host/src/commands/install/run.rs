@@ -3,8 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use barbless_domain::event::Failure;
-use barbless_domain::reason::Code;
 use barbless_engine::documents::{
     self, ActionInfo, ActionInput, ActionPhase, ActionRequest, ActionStatus, List, ScopedReview,
 };
@@ -13,6 +11,8 @@ use barbless_engine::report::{Exit, Report, printable};
 use barbless_engine::review::Review;
 use barbless_inspect::query::Scope;
 use barbless_inspect::releases::Release;
+use barbless_package::failure::Failure;
+use barbless_package::reason::Code;
 use serde_json::Value;
 
 use super::terminal;

@@ -1,16 +1,16 @@
 //! Keeps the secret settings out of the Application: moves them into a Secret, and deletes the Secrets that nothing uses.
 
 use barbless_cluster::{Record, crd};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::install::settings_secret::{self, SETTINGS_OF, SplitSettings};
-use barbless_domain::json::merge;
-use barbless_domain::package::Package;
-use barbless_domain::reason::Code;
-use barbless_domain::release::adoption::value_pointers;
-use barbless_domain::release::lost_values::has_data_of;
 use barbless_engine::bundle::platform::read_package;
 use barbless_engine::redaction::Redactor;
 use barbless_engine::report::{Report, printable};
+use barbless_lifecycle::install::settings_secret::{self, SETTINGS_OF, SplitSettings};
+use barbless_package::identity::ApplicationId;
+use barbless_package::json::merge;
+use barbless_package::package::Package;
+use barbless_package::reason::Code;
+use barbless_release::release::adoption::value_pointers;
+use barbless_release::release::lost_values::has_data_of;
 use serde_json::{Value, json};
 
 use super::application::Draft;

@@ -1,15 +1,15 @@
 //! What `install`, `upgrade` and `uninstall` show and ask.
 
-use barbless_domain::grant::Permission;
-use barbless_domain::grant::difference::describe;
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::reason::Code;
-use barbless_domain::release::ReleaseStatus;
 use barbless_engine::difference::Difference;
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::redaction::sources::SecretSources;
 use barbless_engine::report::{Report, printable};
 use barbless_engine::review::{Change, Document, ObjectPart};
+use barbless_package::grant::Permission;
+use barbless_package::grant::difference::describe;
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::reason::Code;
+use barbless_release::release::ReleaseStatus;
 
 use super::preview::Preview;
 use super::release::Release;

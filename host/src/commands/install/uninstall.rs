@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use barbless_cluster::{Record, crd};
-use barbless_domain::application::CommandRequest;
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::install::recovery::check_uninstall;
-use barbless_domain::install::{ApplicationWrite, check_deletion_policy};
-use barbless_domain::reason::Code;
-use barbless_domain::release::scope::{self, GuardedWrite, PlanScope};
-use barbless_domain::release::{HelmHook, HookEvent};
-use barbless_domain::request::{COMMAND, CONFIRMED_PLAN, SKIP_DELETE_HOOKS};
 use barbless_engine::format::{list, text_of};
 use barbless_engine::report::{Exit, Report};
+use barbless_lifecycle::install::recovery::check_uninstall;
+use barbless_lifecycle::install::{ApplicationWrite, check_deletion_policy};
+use barbless_package::identity::ObjectRef;
+use barbless_package::reason::Code;
+use barbless_package::request::{COMMAND, CONFIRMED_PLAN, SKIP_DELETE_HOOKS};
+use barbless_release::application::CommandRequest;
+use barbless_release::release::scope::{self, GuardedWrite, PlanScope};
+use barbless_release::release::{HelmHook, HookEvent};
 use serde_json::{Value, json};
 
 use self::preview::{LocalUninstall, UninstallPlan};

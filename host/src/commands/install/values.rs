@@ -1,13 +1,13 @@
 //! The values of the next revision: those of the flags, over those of the release if they are reused.
 
 use barbless_cluster::Record;
-use barbless_domain::install::Progress;
-use barbless_domain::install::rollback_status::reports_rollback;
-use barbless_domain::install::settings_secret::has_other_sources;
-use barbless_domain::reason::Code;
-use barbless_domain::release::adoption::settings_over;
-use barbless_domain::release::integers::{self, Integers};
 use barbless_engine::report::{Report, printable};
+use barbless_lifecycle::install::Progress;
+use barbless_lifecycle::install::rollback_status::reports_rollback;
+use barbless_lifecycle::install::settings_secret::has_other_sources;
+use barbless_package::reason::Code;
+use barbless_release::release::adoption::settings_over;
+use barbless_release::release::integers::{self, Integers};
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 

@@ -3,16 +3,18 @@
 use std::time::{Duration, Instant};
 
 use barbless_cluster::crd::{ChangeKind, ChangePhase};
-use barbless_domain::approval::APPROVE_DELETION;
-use barbless_domain::event::Failure;
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::install::answer::{CommandAnswer, is_deletion_approved, passes_by_itself, request_of, status_of};
-use barbless_domain::outage::is_unserved;
-use barbless_domain::reason::Code;
-use barbless_domain::request::ROLLBACK_TO;
 use barbless_engine::format::text_of;
 use barbless_engine::process::interrupted;
 use barbless_engine::report::{Report, printable};
+use barbless_lifecycle::install::answer::{
+    CommandAnswer, is_deletion_approved, passes_by_itself, request_of, status_of,
+};
+use barbless_package::error::outage::is_unserved;
+use barbless_package::failure::Failure;
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_package::reason::Code;
+use barbless_package::request::ROLLBACK_TO;
+use barbless_release::approval::APPROVE_DELETION;
 use serde_json::Value;
 
 use super::ask;

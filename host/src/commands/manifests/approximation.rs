@@ -1,7 +1,7 @@
 //! The plan of an upgrade that needs a new approval or repository, for a user who may neither create that nor try the upgrade.
 
-use barbless_domain::release::data_loss::holds_data;
 use barbless_engine::review::{Change, ObjectPart, Review, short};
+use barbless_release::release::data_loss::holds_data;
 
 const AS_INSTALLATION: &str = "this upgrade is shown as a first installation, so the cluster may still refuse it; for the exact \
      plan, merge its approval and repository first";

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_cluster::{SeenApplication, crd};
-use barbless_domain::grant::approval::Approval;
-use barbless_domain::identity::ObjectRef;
 use barbless_engine::format::text_of;
 use barbless_engine::report::Report;
+use barbless_package::grant::approval::Approval;
+use barbless_package::identity::ObjectRef;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde::Deserialize as _;
 use serde_json::{Value, json};

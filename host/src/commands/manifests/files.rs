@@ -3,9 +3,9 @@
 use std::io::{IsTerminal as _, Read};
 use std::path::{Path, PathBuf};
 
-use barbless_domain::reason::Code;
 use barbless_engine::format::text_of;
 use barbless_engine::report::Report;
+use barbless_package::reason::Code;
 use barbless_template::stream;
 use serde_json::Value;
 

@@ -3,20 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_cluster::{Error, SeenApplication, crd};
-use barbless_domain::catalogue::LOCAL;
-use barbless_domain::catalogue::usage::Kind;
-use barbless_domain::gitops::{GitOwner, INSTANCE_LABEL};
-use barbless_domain::grant::approval::Approval;
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::install::label_tracking::check_label_tracking;
-use barbless_domain::reason::Code;
-use barbless_domain::release::adoption::{inherited_values, value_pointers};
 use barbless_engine::documents::ScopedReview;
 use barbless_engine::format::{list, text_of};
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_engine::review::{DraftPlan, DraftRequest, DraftResponse, Review};
 use barbless_inspect::errors::refusal;
 use barbless_inspect::query::{Options, Query, Scope, View};
+use barbless_lifecycle::install::label_tracking::check_label_tracking;
+use barbless_package::catalogue::LOCAL;
+use barbless_package::catalogue::usage::Kind;
+use barbless_package::grant::approval::Approval;
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::manifest::gitops::{GitOwner, INSTANCE_LABEL};
+use barbless_package::reason::Code;
+use barbless_release::release::adoption::{inherited_values, value_pointers};
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -66,7 +66,10 @@ impl<'a> LiveCluster<'a> {
     }
 
     fn is_pruned(&self, live: &Value) -> bool {
-        self.args.prune.as_ref().is_some_and(|owner| barbless_domain::gitops::is_prunable_by(owner, &live["metadata"]))
+        self.args
+            .prune
+            .as_ref()
+            .is_some_and(|owner| barbless_package::manifest::gitops::is_prunable_by(owner, &live["metadata"]))
     }
 
     /// The approvals of the cluster that the manifests neither replace nor prune.

@@ -6,15 +6,6 @@ use std::sync::Arc;
 use barbless_catalog::Catalogue;
 use barbless_cluster::{Cluster, SeenApplication, UnownedObjects};
 use barbless_devcluster::DevCluster;
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::catalogue::LOCAL;
-use barbless_domain::catalogue::repository::Repository;
-use barbless_domain::grant::approval::ApprovalRequest;
-use barbless_domain::install::approvals::ApprovalNeeds;
-use barbless_domain::limits::LimitOverrides;
-use barbless_domain::package::Package;
-use barbless_domain::release::scope::ReleaseOwner;
-use barbless_domain::requirement::Platform;
 use barbless_engine::bundle::Bundles;
 use barbless_engine::format::text_of;
 use barbless_engine::reconciler::{
@@ -23,6 +14,15 @@ use barbless_engine::reconciler::{
 };
 use barbless_engine::report::{Report, failure_of, printable};
 use barbless_engine::review::DraftPlan;
+use barbless_lifecycle::install::approvals::ApprovalNeeds;
+use barbless_package::catalogue::LOCAL;
+use barbless_package::catalogue::repository::Repository;
+use barbless_package::grant::approval::ApprovalRequest;
+use barbless_package::limits::LimitOverrides;
+use barbless_package::package::Package;
+use barbless_package::package::requirement::Platform;
+use barbless_release::application::ApplicationInput;
+use barbless_release::release::scope::ReleaseOwner;
 use barbless_sandbox::Sandbox;
 use serde_json::{Value, json};
 

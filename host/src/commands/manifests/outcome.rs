@@ -1,12 +1,12 @@
 //! What was found for each Application and each bad document, and how it is printed.
 
 use barbless_cluster::{approval_object, attachment_approval_object};
-use barbless_domain::attachment::policy::AttachmentRequest;
-use barbless_domain::catalogue::LOCAL;
-use barbless_domain::grant::approval::{Approval, ApprovalRequest};
-use barbless_domain::reason::Code;
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::review::{DraftPlan, PlanSource, ProblemPart, Review};
+use barbless_package::attachment::policy::AttachmentRequest;
+use barbless_package::catalogue::LOCAL;
+use barbless_package::grant::approval::{Approval, ApprovalRequest};
+use barbless_package::reason::Code;
 use serde::Serialize;
 use serde_json::{Value, json};
 

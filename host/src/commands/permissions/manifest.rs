@@ -3,13 +3,13 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use barbless_domain::grant::Permission;
-use barbless_domain::grant::needs::permission_list;
-use barbless_domain::package::MANIFEST;
-use barbless_domain::package::document::Document;
-use barbless_domain::reason::Code;
 use barbless_engine::bundle;
 use barbless_engine::report::Report;
+use barbless_package::grant::Permission;
+use barbless_package::grant::needs::permission_list;
+use barbless_package::package::MANIFEST;
+use barbless_package::package::document::Document;
+use barbless_package::reason::Code;
 use serde_json::{Value, json};
 
 const NEW_MANIFEST: &str = "# Name, version and values are those of the Helm chart.\n";

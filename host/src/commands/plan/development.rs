@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use barbless_cluster::crd::ApplicationSpec;
 use barbless_cluster::{Cluster, harmless};
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::package::{Manifest, PackageType};
-use barbless_domain::reason::Code;
 use barbless_engine::bundle::Folder;
 use barbless_engine::reconciler::{self, DevRole, Instance, Role};
 use barbless_engine::report::Report;
 use barbless_engine::review::Review;
+use barbless_package::identity::ApplicationId;
+use barbless_package::package::{Manifest, PackageType};
+use barbless_package::reason::Code;
+use barbless_release::application::ApplicationInput;
 
 use super::target::PlanTarget;
 use super::{PlanSettings, module, predict};

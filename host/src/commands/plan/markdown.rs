@@ -1,8 +1,8 @@
 //! Plans as a comment for a pull request. Charts, hooks and manifests have a say in every text, so each one is code.
 
-use barbless_domain::reason::Code;
 use barbless_engine::report::{Exit, Report, printable};
 use barbless_engine::review::{PlanSource, Review};
+use barbless_package::reason::Code;
 
 use crate::cli::Plan;
 

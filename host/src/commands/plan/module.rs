@@ -2,14 +2,14 @@
 
 use barbless_cluster::crd::{self, ModuleConfigSpec};
 use barbless_cluster::{Cluster, Error, MODULE, MODULE_CONFIG, SeenModule};
-use barbless_domain::application::{ApplicationInput, Observed};
-use barbless_domain::converge::Provided;
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::package::{Manifest, Package};
-use barbless_domain::reason::Code;
 use barbless_engine::bundle::platform::read_package;
 use barbless_engine::reconciler::latest_settings;
 use barbless_engine::report::{Exit, Report, failure_of};
+use barbless_lifecycle::converge::Provided;
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_package::package::{Manifest, Package};
+use barbless_package::reason::Code;
+use barbless_release::application::{ApplicationInput, Observed};
 use barbless_sandbox::Sandbox;
 use serde::Deserialize as _;
 use serde_json::Value;

@@ -4,8 +4,8 @@ use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 
 use barbless_devcluster::{Config, DevCluster};
-use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
+use barbless_package::reason::Code;
 
 use crate::cli::{Connection, Plan};
 use crate::local_cluster;

@@ -3,10 +3,10 @@
 
 use std::io::{IsTerminal as _, Read as _};
 
-use barbless_domain::attachment::internal_annotations::InternalAnnotations;
-use barbless_domain::reason::Code;
-use barbless_domain::release::Rendered;
 use barbless_engine::report::{Exit, Report};
+use barbless_package::attachment::internal_annotations::InternalAnnotations;
+use barbless_package::reason::Code;
+use barbless_release::release::Rendered;
 use barbless_template::{Manifest, stream};
 use serde_json::{Value, json};
 

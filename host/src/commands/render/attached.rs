@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, harmless};
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::reason::Code;
-use barbless_domain::release::Rendered;
-use barbless_domain::requirement::Platform;
 use barbless_engine::bundle::Folder;
 use barbless_engine::progress::Notice;
 use barbless_engine::reconciler::{Grants, Instance, RenderRole, Role, Services, dry_run};
 use barbless_engine::report::Report;
 use barbless_engine::setup;
+use barbless_package::package::requirement::Platform;
+use barbless_package::reason::Code;
+use barbless_release::application::ApplicationInput;
+use barbless_release::release::Rendered;
 use barbless_sandbox::Sandbox;
 use tokio::sync::watch;
 

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use barbless_domain::converge::Provided;
-use barbless_domain::package::{Package, PackageType};
-use barbless_domain::requirement::{Platform, parse_version};
 use barbless_engine::format::list;
 use barbless_engine::report::Report;
+use barbless_lifecycle::converge::Provided;
+use barbless_package::package::requirement::{Platform, parse_version};
+use barbless_package::package::{Package, PackageType};
 use serde_json::Value;
 
 use crate::cli::Render;

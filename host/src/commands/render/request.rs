@@ -1,18 +1,18 @@
 //! The one input of a local render, whatever is rendered and whatever is attached.
 
 use barbless_cluster::crd::{ApplicationSpec, ReleaseSettings};
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::deckhouse::{ignored, overrides};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::limits::GuestLimits;
-use barbless_domain::package::{Package, PackageType};
-use barbless_domain::queue::Time;
-use barbless_domain::reason::Code;
-use barbless_domain::requirement::Platform;
-use barbless_domain::values::{self, GLOBAL, Patches};
 use barbless_engine::bundle::{chart_files, platform};
 use barbless_engine::reconciler::{self, OfflineRelease, OfflineRender, Seed, TemplateSource};
 use barbless_engine::report::{Report, failure_of};
+use barbless_package::identity::ApplicationId;
+use barbless_package::limits::GuestLimits;
+use barbless_package::package::deckhouse::{ignored, overrides};
+use barbless_package::package::requirement::Platform;
+use barbless_package::package::{Package, PackageType};
+use barbless_package::queue::Time;
+use barbless_package::reason::Code;
+use barbless_package::values::{self, GLOBAL, Patches};
+use barbless_release::application::ApplicationInput;
 use barbless_template as template;
 use serde_json::Value;
 

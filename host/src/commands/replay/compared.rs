@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::patch_collector::Operation;
-use barbless_domain::run::{LogLine, Measurement, RunEnd, RunInput, RunOutcome, RunRecord, ValuesChange};
 use barbless_engine::difference::{self, Budget, Difference};
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::run_store::shown;
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::patch_collector::Operation;
+use barbless_package::run::{LogLine, Measurement, RunEnd, RunInput, RunOutcome, RunRecord, ValuesChange};
 use serde::Serialize;
 use serde_json::{Value, json};
 

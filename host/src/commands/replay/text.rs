@@ -1,8 +1,8 @@
 //! A replay for people.
 
-use barbless_domain::run::RunRecord;
 use barbless_engine::format::moment;
 use barbless_engine::report::printable;
+use barbless_package::run::RunRecord;
 
 use super::compared::{Comparison, Part};
 use crate::difference::difference;

@@ -3,8 +3,8 @@
 //! One rule for all documents: what is written must be there, and what is not written is not looked at. Lists must have
 //! the same length; `null` says that a field is absent.
 
-use barbless_domain::run::ValuesChange;
 use barbless_engine::difference::{self, Budget, Difference};
+use barbless_package::run::ValuesChange;
 use serde_json::{Map, Value, json};
 
 use super::case::Expect;

@@ -1,10 +1,10 @@
 //! Answers the `cluster` and `http` requests of a hook from its test case.
 
 use barbless_cluster::Cluster;
-use barbless_domain::external::{Collection, Kind, Request, Response};
-use barbless_domain::run::RunInput;
-use barbless_domain::run::facts::RunTask;
 use barbless_engine::reconciler::read_cluster;
+use barbless_package::run::RunInput;
+use barbless_package::run::external::{Collection, Kind, Request, Response};
+use barbless_package::run::facts::RunTask;
 use barbless_sandbox::{PendingResponse, Recorded, Responder};
 use serde_json::Value;
 

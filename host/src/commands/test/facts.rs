@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::package::Problem;
-use barbless_domain::package::document::{Document, join};
-use barbless_domain::reason::Code;
-use barbless_domain::run::facts::{ReleaseChange, RevisionFailure, RevisionPlan, RunFacts};
-use barbless_domain::run::{Instance, Snapshot, SnapshotItem, SnapshotState};
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::package::Problem;
+use barbless_package::package::document::{Document, join};
+use barbless_package::reason::Code;
+use barbless_package::run::facts::{ReleaseChange, RevisionFailure, RevisionPlan, RunFacts};
+use barbless_package::run::{Instance, Snapshot, SnapshotItem, SnapshotState};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -80,7 +80,7 @@ fn hint_for(key: &str) -> &'static str {
 }
 
 fn item(object: &Value) -> SnapshotItem {
-    let (namespace, name) = barbless_domain::snapshot::key_of(object);
+    let (namespace, name) = barbless_package::hook::snapshot::key_of(object);
     SnapshotItem::new(namespace, name, object.clone(), None)
 }
 

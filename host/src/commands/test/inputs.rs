@@ -3,21 +3,21 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_domain::action::ActionCall;
-use barbless_domain::attachment;
-use barbless_domain::event::Failure;
-use barbless_domain::hook::{
+use barbless_engine::reconciler::HookTestRunner;
+use barbless_package::attachment;
+use barbless_package::failure::Failure;
+use barbless_package::hook::action::ActionCall;
+use barbless_package::hook::{
     Binding, FieldRequirement, HookDeclaration, KubernetesBinding, LabelOperator, LabelSelector, Trigger,
 };
-use barbless_domain::identity::Gvk;
-use barbless_domain::json::{KeyOrder, SelectorMatch, SelectorRequirement, TreeDiff};
-use barbless_domain::package::document::{Document, join};
-use barbless_domain::package::{Problem, nearest};
-use barbless_domain::reason::Code;
-use barbless_domain::run::facts::RunFacts;
-use barbless_domain::run::{RunInput, Snapshot, SnapshotItem, SnapshotState, ValuesChange};
-use barbless_domain::values::Values;
-use barbless_engine::reconciler::HookTestRunner;
+use barbless_package::identity::Gvk;
+use barbless_package::json::{KeyOrder, SelectorMatch, SelectorRequirement, TreeDiff};
+use barbless_package::package::document::{Document, join};
+use barbless_package::package::{Problem, nearest};
+use barbless_package::reason::Code;
+use barbless_package::run::facts::RunFacts;
+use barbless_package::run::{RunInput, Snapshot, SnapshotItem, SnapshotState, ValuesChange};
+use barbless_package::values::Values;
 use serde_json::Value;
 
 use super::case::{Case, Given, TEST_CALLER};
@@ -143,7 +143,7 @@ fn values_of(
     trial: &HookTestRunner,
 ) -> Result<Values, (&'static str, Vec<Problem>)> {
     let mut base = trial.values(settings).map_err(|problems| ("settings", problems))?;
-    if let Some(global) = case.values.get(barbless_domain::values::GLOBAL).filter(|_| trial.instance().is_module) {
+    if let Some(global) = case.values.get(barbless_package::values::GLOBAL).filter(|_| trial.instance().is_module) {
         base = base.with_global(global.clone());
     }
     let changes = changes_to(&base.computed().values, &case.values);

@@ -5,9 +5,9 @@
 
 use std::path::Path;
 
-use barbless_domain::package::document::{Document, join};
-use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
+use barbless_package::package::document::{Document, join};
+use barbless_package::reason::Code;
 use serde_json::Value;
 
 use super::case::Case;

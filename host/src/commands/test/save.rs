@@ -2,16 +2,16 @@
 
 use std::path::Path;
 
-use barbless_domain::external::{Exchange, HttpResponse, Request, Response};
-use barbless_domain::hook::{Change, Trigger};
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::package::document::{Document, segments};
-use barbless_domain::run::facts::RunFacts;
-use barbless_domain::run::{RunInput, RunOutcome, RunRecord, SnapshotItem, SnapshotState, ValuesChange};
-use barbless_domain::values;
 use barbless_engine::format::moment;
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::run_store::shown;
+use barbless_package::hook::{Change, Trigger};
+use barbless_package::identity::ObjectRef;
+use barbless_package::package::document::{Document, segments};
+use barbless_package::run::external::{Exchange, HttpResponse, Request, Response};
+use barbless_package::run::facts::RunFacts;
+use barbless_package::run::{RunInput, RunOutcome, RunRecord, SnapshotItem, SnapshotState, ValuesChange};
+use barbless_package::values;
 use serde_json::{Map, Value, json};
 
 use super::expect::{self, Actual};

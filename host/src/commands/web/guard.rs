@@ -9,9 +9,9 @@ use axum::http::uri::Authority;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
-use barbless_domain::reason::Code;
 use barbless_engine::report::Report;
 use barbless_inspect::query::encode_error;
+use barbless_package::reason::Code;
 use sha2::{Digest as _, Sha256};
 
 const HEADERS: [(&str, &str); 6] = [

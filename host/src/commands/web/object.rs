@@ -1,15 +1,15 @@
 //! One object of an application: its manifest, its Events and its log, read with the user's permissions.
 
 use barbless_cluster::{Cluster, Error, Record};
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::reason::Code;
-use barbless_domain::release::live_difference::difference;
 use barbless_engine::documents::{List, ObjectDifference, ObjectEvent, ObjectManifest, PodContainer, Redacted};
 use barbless_engine::format::{list, text_of};
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::redaction::sources::SecretSources;
 use barbless_engine::report::{Exit, Report};
 use barbless_inspect::errors::refusal;
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::reason::Code;
+use barbless_release::release::live_difference::difference;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -121,7 +121,7 @@ fn manifest(mut live: Option<Value>, history: &[Record], target: &ObjectRef, sec
     });
     let mut shown = secrets.mask_objects(None, live.as_ref()).1;
     if shown != live {
-        shown.iter_mut().for_each(barbless_domain::sensitive::prevent_apply);
+        shown.iter_mut().for_each(barbless_package::values::sensitive::prevent_apply);
     }
     ObjectManifest {
         containers: live.iter().filter(|it| it["kind"] == "Pod").flat_map(containers).collect(),

@@ -1,6 +1,6 @@
 //! Hooks with `forEach`.
 
-use barbless_domain::request::SKIP_DELETE_HOOKS;
+use barbless_package::request::SKIP_DELETE_HOOKS;
 use futures::StreamExt as _;
 
 use super::*;

@@ -9,7 +9,7 @@ use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::IntoResponse as _;
 use barbless_cluster::Cluster;
-use barbless_domain::identity::ObjectRef;
+use barbless_package::identity::ObjectRef;
 use serde_json::{Value, json};
 
 use crate::charts::{chart, pack, write};

@@ -122,7 +122,7 @@ async fn a_run_shows_its_limits_and_values_and_the_dump_who_set_them() {
     let run = last_run(hook, r#""after":"second""#).await;
     let change = json!({"pointer": "/internal/word", "before": "first", "after": "second"});
     assert!(run["valuesDiff"].as_array().unwrap().contains(&change), "{run}");
-    assert_eq!(run["limits"]["memoryBytes"], barbless_domain::limits::GuestLimits::default().memory_bytes);
+    assert_eq!(run["limits"]["memoryBytes"], barbless_package::limits::GuestLimits::default().memory_bytes);
     let run = last_run("peers", "snapshotObjects").await;
     assert_eq!(run["snapshotObjects"]["peers"][0]["name"], "friend");
     assert!(!run["snapshotObjects"].to_string().contains("redacted"), "{run}");

@@ -1,7 +1,7 @@
 //! The objects of one commit arrive and go in any order. See `docs/guides/gitops.md`.
 
 use barbless_cluster::{WatchEvent, WatchSpec, crd};
-use barbless_domain::identity::ObjectRef;
+use barbless_package::identity::ObjectRef;
 use futures::StreamExt as _;
 use tokio::time::{Duration, Instant};
 
@@ -178,7 +178,7 @@ async fn an_approval_that_is_not_from_git_is_revoked_at_once() {
     assert!(env.config_map("a-farewell").await.is_null());
 
     env.cluster
-        .annotate_application(&env.id("a"), barbless_domain::request::SKIP_DELETE_HOOKS, Some("true"))
+        .annotate_application(&env.id("a"), barbless_package::request::SKIP_DELETE_HOOKS, Some("true"))
         .await
         .unwrap();
     env.cluster.delete_for_user(&objects[0]).await.unwrap();

@@ -52,7 +52,7 @@ async fn a_module_is_updated_without_a_restart_and_no_mistake_removes_it() {
     env.install("web", "shop", json!({})).await;
     env.ready("web").await;
     let uids = async || {
-        let gvk = barbless_domain::identity::Gvk::parse("v1", "ConfigMap").unwrap();
+        let gvk = barbless_package::identity::Gvk::parse("v1", "ConfigMap").unwrap();
         let db = platform.wait_for_object(gvk, &platform.namespace(), "db", |_| true).await;
         [db, env.config_map("web-config").await].map(|it| it["metadata"]["uid"].clone())
     };
@@ -123,7 +123,7 @@ async fn an_update_restarts_only_its_module_and_checks_the_new_requirements_firs
     list(&platform, name, Some("3.0.0"));
     reports(&platform, ">= 99").await;
     converged(&operator).await;
-    let id = barbless_domain::identity::ApplicationId::module(&platform.namespace(), "db").unwrap();
+    let id = barbless_package::identity::ApplicationId::module(&platform.namespace(), "db").unwrap();
     let history = platform.env.cluster.release_history(&id).await.unwrap();
     assert!(history.iter().all(|it| it.package.1 != "3.0.0"));
     assert_eq!(starts(&platform).await, before);

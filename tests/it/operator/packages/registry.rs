@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::process::Stdio;
 
-use barbless_domain::package::PackageSource;
+use barbless_package::package::PackageSource;
 use serde_json::{Value, json};
 
 use crate::support::{async_barbless_command, eventually, skip_without};

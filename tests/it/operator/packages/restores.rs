@@ -1,8 +1,8 @@
 //! A restore without statuses, in alphabetical order of the kinds. See `docs/operating/backup.md`.
 
-use barbless_domain::catalogue::PIN_ANNOTATION;
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::request::ROLLBACK_TO;
+use barbless_package::catalogue::PIN_ANNOTATION;
+use barbless_package::identity::ObjectRef;
+use barbless_package::request::ROLLBACK_TO;
 
 use super::updates::runs;
 use super::*;

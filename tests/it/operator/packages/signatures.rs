@@ -1,6 +1,6 @@
 //! Signatures made by real cosign. cosign 3 writes the format of cosign 2 with `--new-bundle-format=false`.
 
-use barbless_domain::request::ROLLBACK_TO;
+use barbless_package::request::ROLLBACK_TO;
 
 use super::updates::runs;
 use super::*;

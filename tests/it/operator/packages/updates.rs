@@ -1,6 +1,6 @@
 //! `spec.update` and `spec.autoRollback`.
 
-use barbless_domain::release::ReleaseStatus;
+use barbless_release::release::ReleaseStatus;
 
 use super::*;
 use crate::support::chart::{config_map, deployment, job, object};
@@ -278,7 +278,7 @@ async fn a_manual_rollback_pauses_updates_also_after_a_restart_without_the_packa
     let first = env.cluster.latest_release(&env.id("a")).await.unwrap().unwrap().revision.to_string();
     env.publish(&plain(name, "1.0.1", ""));
     runs(&env, "1.0.1").await;
-    env.cluster.annotate_application(&env.id("a"), barbless_domain::request::ROLLBACK_TO, Some(&first)).await.unwrap();
+    env.cluster.annotate_application(&env.id("a"), barbless_package::request::ROLLBACK_TO, Some(&first)).await.unwrap();
     says(&env, "UpdatesPaused", "").await;
     operator.stop().await;
 
@@ -292,7 +292,7 @@ async fn a_manual_rollback_pauses_updates_also_after_a_restart_without_the_packa
     let operator = env.operator(&[]).await;
     // The restored version is repaired without the package of the one that it has replaced.
     env.send("DELETE", "api/v1", "configmaps/a-config", &json!({})).await.unwrap();
-    env.cluster.annotate_application(&env.id("a"), barbless_domain::request::RETRY, Some("1")).await.unwrap();
+    env.cluster.annotate_application(&env.id("a"), barbless_package::request::RETRY, Some("1")).await.unwrap();
     env.shows("a", "version", json!("1.0.0")).await;
     std::fs::rename(away, folder).unwrap();
     assert_eq!(env.rolled_back("a").await["status"]["update"]["reason"], "UpdatesPaused");

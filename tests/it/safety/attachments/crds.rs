@@ -67,7 +67,7 @@ async fn a_crd_is_edited_behind_the_data_check_and_dropping_it_deletes_nothing()
 #[tokio::test(flavor = "multi_thread")]
 async fn the_merge_keys_are_those_of_the_api_server() {
     let env = OperatorEnv::new().await;
-    let kinds: Value = serde_json::from_str(include_str!("../../../../host/domain/data/built-in-kinds.json")).unwrap();
+    let kinds: Value = serde_json::from_str(include_str!("../../../../host/package/data/built-in-kinds.json")).unwrap();
     let mut compared = 0;
     for api in
         ["api/v1", "apis/apps/v1", "apis/batch/v1", "apis/admissionregistration.k8s.io/v1", "apis/storage.k8s.io/v1"]

@@ -20,7 +20,7 @@ fn permitted(name: &str, settings: Value, permissions: &Value) -> Value {
 }
 
 async fn retry(env: &OperatorEnv, token: &str) {
-    annotate(env, barbless_domain::request::RETRY, Some(token)).await;
+    annotate(env, barbless_package::request::RETRY, Some(token)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

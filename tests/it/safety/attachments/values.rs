@@ -1,6 +1,6 @@
 //! What becomes of the values that hooks set. See `docs/authoring/generated-values.md`.
 
-use barbless_domain::request::ROTATE_SECRETS;
+use barbless_package::request::ROTATE_SECRETS;
 use base64::prelude::*;
 
 use super::*;

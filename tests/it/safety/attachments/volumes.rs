@@ -7,7 +7,7 @@ use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::middleware::{Next, from_fn};
 use axum::response::IntoResponse as _;
-use barbless_domain::approval::{APPROVAL_REQUIRED, APPROVE_DELETION};
+use barbless_release::approval::{APPROVAL_REQUIRED, APPROVE_DELETION};
 
 use super::*;
 use crate::charts::standalone::run;

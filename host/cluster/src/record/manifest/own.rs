@@ -3,8 +3,8 @@
 //! A history is read at every reconciliation, and a parser of all of YAML takes some forty times as long as one of JSON.
 //! What deviates from our form in anything is left to that parser.
 
-use barbless_domain::json::DocumentBudget;
-use barbless_domain::json::budget::{ITEM_BYTES, member_bytes, text_bytes};
+use barbless_package::json::DocumentBudget;
+use barbless_package::json::budget::{ITEM_BYTES, member_bytes, text_bytes};
 use serde_json::{Map, Value};
 
 use super::{MANIFEST_DEPTH, is_plain};

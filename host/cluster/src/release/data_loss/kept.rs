@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::release::data_loss::{claim_ordinal, deletes_claims, may_own_claims, names_owner};
-use barbless_domain::release::kept_data::{DataPolicy, KeptData};
-use barbless_domain::release::prune_protection::PATCH_MANAGER;
-use barbless_domain::release::volumes::is_stateful_set;
-use barbless_domain::release::{InventoryItem, is_kept, is_permanent};
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_release::release::data_loss::{claim_ordinal, deletes_claims, may_own_claims, names_owner};
+use barbless_release::release::kept_data::{DataPolicy, KeptData};
+use barbless_release::release::prune_protection::PATCH_MANAGER;
+use barbless_release::release::volumes::is_stateful_set;
+use barbless_release::release::{InventoryItem, is_kept, is_permanent};
 use serde_json::{Value, json};
 
 use super::{ClaimLists, ClaimOwners, Claims};

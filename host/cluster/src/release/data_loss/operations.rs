@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use barbless_domain::event::Failure;
-use barbless_domain::grant::{self, policy::hook_manager};
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::patch_collector::managers::HookManagers;
-use barbless_domain::patch_collector::{Action, Operation, OperationResult, Propagation, Subresource};
-use barbless_domain::release::claims::{has_lasting_owner, has_release_marks, other_release};
-use barbless_domain::release::data_loss::{
+use barbless_package::failure::Failure;
+use barbless_package::grant::{self, policy::hook_manager};
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_package::patch_collector::managers::HookManagers;
+use barbless_package::patch_collector::{Action, Operation, OperationResult, Propagation, Subresource};
+use barbless_release::release::claims::{has_lasting_owner, has_release_marks, other_release};
+use barbless_release::release::data_loss::{
     deletes_claims, holds_data, is_claim_of, lost_ordinals, may_own_claims, names_owner,
 };
-use barbless_domain::release::volumes::is_stateful_set;
+use barbless_release::release::volumes::is_stateful_set;
 use serde_json::{Value, json};
 
 use super::{ClaimOwners, Claims, identify};

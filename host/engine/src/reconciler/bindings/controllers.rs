@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_domain::controller::ControlledObjects;
-use barbless_domain::event::Event;
-use barbless_domain::hook::own_writes::ObjectVersion;
-use barbless_domain::hook::{Change, HookDeclaration, Trigger};
-use barbless_domain::run::{SnapshotItem, SnapshotState};
-use barbless_domain::snapshot::SnapshotStore;
+use barbless_lifecycle::event::Event;
+use barbless_package::hook::controller::ControlledObjects;
+use barbless_package::hook::own_writes::ObjectVersion;
+use barbless_package::hook::snapshot::SnapshotStore;
+use barbless_package::hook::{Change, HookDeclaration, Trigger};
+use barbless_package::run::{SnapshotItem, SnapshotState};
 
 use super::Bindings;
 use crate::reconciler::environment::locked;

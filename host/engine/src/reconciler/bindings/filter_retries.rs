@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use barbless_domain::json::memory_of;
-use barbless_domain::limits::{FILTER_PAUSE_FIRST, FILTER_PAUSE_MAX, FILTER_RETRY_OBJECTS, OBJECT_MEMORY_BYTES};
-use barbless_domain::snapshot::key_of;
+use barbless_package::hook::snapshot::key_of;
+use barbless_package::json::memory_of;
+use barbless_package::limits::{FILTER_PAUSE_FIRST, FILTER_PAUSE_MAX, FILTER_RETRY_OBJECTS, OBJECT_MEMORY_BYTES};
 use serde_json::Value;
 use tokio::time::Instant;
 

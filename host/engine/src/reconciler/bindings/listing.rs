@@ -5,13 +5,13 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use barbless_cluster::Observation;
-use barbless_domain::declaration::Hook;
-use barbless_domain::event::Failure;
-use barbless_domain::hook::{HookDeclaration, KubernetesBinding};
-use barbless_domain::identity::Gvk;
-use barbless_domain::package::Package;
-use barbless_domain::release::Rendered;
-use barbless_domain::snapshot::{Projected, SnapshotStore};
+use barbless_package::failure::Failure;
+use barbless_package::hook::declaration::Hook;
+use barbless_package::hook::snapshot::{Projected, SnapshotStore};
+use barbless_package::hook::{HookDeclaration, KubernetesBinding};
+use barbless_package::identity::Gvk;
+use barbless_package::package::Package;
+use barbless_release::release::Rendered;
 use futures::StreamExt as _;
 
 use super::selection::{Selection, Sharing};
@@ -104,7 +104,7 @@ pub(crate) async fn listed(
     let events = selection.observe(&bindings.env, Sharing::Alone);
     let mut store = SnapshotStore::new(binding);
     let first = first_list(bindings, package, &hook.name, binding, &store, events);
-    let first = tokio::time::timeout(barbless_domain::limits::SYNCHRONISATION_WAIT, Box::pin(first)).await;
+    let first = tokio::time::timeout(barbless_package::limits::SYNCHRONISATION_WAIT, Box::pin(first)).await;
     store.replace(first.unwrap_or(Err(Trouble::Silence)).map_err(|it| not_synchronised(&name, &it))?);
     Ok(store)
 }

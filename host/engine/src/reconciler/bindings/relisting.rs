@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use barbless_domain::limits::SYNCHRONISATION_WAIT;
+use barbless_package::limits::SYNCHRONISATION_WAIT;
 use futures::future::join_all;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;

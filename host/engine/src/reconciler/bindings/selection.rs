@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use barbless_cluster::{Observation, WatchSpec};
-use barbless_domain::event::Failure;
-use barbless_domain::grant::{self, Scope};
-use barbless_domain::hook::{HookDeclaration, KubernetesBinding, LabelSelector};
-use barbless_domain::identity::Gvk;
-use barbless_domain::reason::Code;
+use barbless_package::failure::Failure;
+use barbless_package::grant::{self, Scope};
+use barbless_package::hook::{HookDeclaration, KubernetesBinding, LabelSelector};
+use barbless_package::identity::Gvk;
+use barbless_package::reason::Code;
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use serde_json::Value;

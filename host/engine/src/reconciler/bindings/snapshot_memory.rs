@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
-use barbless_domain::limits::Limit;
+use barbless_package::limits::Limit;
 use barbless_sandbox::share::Reservation;
 
 use crate::reconciler::environment::Environment;

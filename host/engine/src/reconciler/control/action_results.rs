@@ -1,10 +1,10 @@
 //! Reports the end of a request in an Event, and removes it from the store once the status has its result.
 
 use barbless_cluster::EventType;
-use barbless_domain::action::{ActionState, StoredAction};
-use barbless_domain::event::Failure;
-use barbless_domain::pipeline::App;
-use barbless_domain::reason::Code;
+use barbless_lifecycle::pipeline::App;
+use barbless_package::failure::Failure;
+use barbless_package::hook::action::{ActionState, StoredAction};
+use barbless_package::reason::Code;
 use jiff::Timestamp;
 
 use super::Parts;

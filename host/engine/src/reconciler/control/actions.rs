@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use barbless_cluster::EventType;
-use barbless_domain::action::{self, Action, ActionState};
-use barbless_domain::action::{ActionProgress, StoredAction, outcome_unknown};
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::event::{Event, Failure};
-use barbless_domain::hook::Trigger;
-use barbless_domain::pipeline::App;
-use barbless_domain::reason::Code;
-use barbless_domain::release::scope::ReleaseOwner;
+use barbless_lifecycle::event::{Event, Failure};
+use barbless_lifecycle::pipeline::App;
+use barbless_package::hook::Trigger;
+use barbless_package::hook::action::{self, Action, ActionState};
+use barbless_package::hook::action::{ActionProgress, StoredAction, outcome_unknown};
+use barbless_package::reason::Code;
+use barbless_release::application::ApplicationInput;
+use barbless_release::release::scope::ReleaseOwner;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 

@@ -1,10 +1,10 @@
 //! Turns what a bare chart lacks into a request that an administrator can approve.
 
-use barbless_domain::application::Intent;
-use barbless_domain::approval::PendingSubject;
-use barbless_domain::event::Answer;
-use barbless_domain::grant::approval::ApprovalRequest;
-use barbless_domain::reason::{Code, ExitClass};
+use barbless_lifecycle::event::Answer;
+use barbless_package::grant::approval::ApprovalRequest;
+use barbless_package::reason::{Code, ExitClass};
+use barbless_release::application::Intent;
+use barbless_release::approval::PendingSubject;
 
 use super::Parts;
 use super::dry_run::dry_run;

@@ -3,19 +3,19 @@
 use std::sync::Arc;
 
 use barbless_cluster::{Record, SeenApplication};
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::attachment::policy::{AttachmentRequest, references};
-use barbless_domain::catalogue::signature::is_unverified;
-use barbless_domain::configuration::Configuration;
-use barbless_domain::event::Failure;
-use barbless_domain::external::http::requested_hosts;
-use barbless_domain::grant::Permission;
-use barbless_domain::grant::approval::ApprovalRequest;
-use barbless_domain::install::approvals::ApprovalNeeds;
-use barbless_domain::package::{Manifest, PackageSource};
-use barbless_domain::reason::{Code, ExitClass};
-use barbless_domain::release::digest;
-use barbless_domain::release::scope::{InputDigests, PlanScope, ReleaseOwner, options_digest};
+use barbless_lifecycle::install::approvals::ApprovalNeeds;
+use barbless_package::attachment::policy::{AttachmentRequest, references};
+use barbless_package::catalogue::signature::is_unverified;
+use barbless_package::configuration::Configuration;
+use barbless_package::failure::Failure;
+use barbless_package::grant::Permission;
+use barbless_package::grant::approval::ApprovalRequest;
+use barbless_package::package::{Manifest, PackageSource};
+use barbless_package::reason::{Code, ExitClass};
+use barbless_package::run::external::http::requested_hosts;
+use barbless_release::application::ApplicationInput;
+use barbless_release::release::digest;
+use barbless_release::release::scope::{InputDigests, PlanScope, ReleaseOwner, options_digest};
 use serde_json::json;
 use tokio::sync::watch;
 

@@ -4,11 +4,11 @@ use std::convert::identity;
 use std::future::ready;
 use std::sync::Arc;
 
-use barbless_domain::application::Intent;
-use barbless_domain::effect::{RenderedPlan, Work};
-use barbless_domain::event::Answer;
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::pipeline::DeletionStep;
+use barbless_lifecycle::effect::{RenderedPlan, Work};
+use barbless_lifecycle::event::Answer;
+use barbless_lifecycle::pipeline::DeletionStep;
+use barbless_package::hook::{Stage, Trigger};
+use barbless_release::application::Intent;
 use futures::future::BoxFuture;
 use futures::{FutureExt as _, TryFutureExt as _};
 

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use axum::body::Bytes;
-use barbless_domain::application::Intent;
-use barbless_domain::event::{Answer, Event};
-use barbless_domain::pipeline::App;
-use barbless_domain::webhook::registration::Route;
-use barbless_domain::webhook::response::Response;
+use barbless_lifecycle::event::{Answer, Event};
+use barbless_lifecycle::pipeline::App;
+use barbless_package::hook::webhook::registration::Route;
+use barbless_package::hook::webhook::response::Response;
+use barbless_release::application::Intent;
 use tokio_util::sync::CancellationToken;
 
 use super::Parts;
@@ -73,7 +73,7 @@ impl Handle {
 
     /// Its own values, once it has had valid settings.
     pub fn values(&self) -> Option<Arc<serde_json::Value>> {
-        self.parts.upgrade()?.packages.read_valid_values(barbless_domain::values::Values::own)
+        self.parts.upgrade()?.packages.read_valid_values(barbless_package::values::Values::own)
     }
 
     /// How many objects the release had when it was applied last.

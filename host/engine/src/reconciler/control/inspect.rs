@@ -6,16 +6,16 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::event::Failure;
-use barbless_domain::hook::KubernetesBinding;
-use barbless_domain::pipeline::App;
-use barbless_domain::pipeline::inspect::QueueView;
-use barbless_domain::reason::Code;
-use barbless_domain::release::Plan;
-use barbless_domain::run::{RunRecord, SnapshotState};
-use barbless_domain::schedule::Zone;
-use barbless_domain::values::Computed;
+use barbless_lifecycle::pipeline::App;
+use barbless_lifecycle::pipeline::inspect::QueueView;
+use barbless_package::failure::Failure;
+use barbless_package::hook::KubernetesBinding;
+use barbless_package::hook::schedule::Zone;
+use barbless_package::reason::Code;
+use barbless_package::run::{RunRecord, SnapshotState};
+use barbless_package::values::Computed;
+use barbless_release::application::ApplicationInput;
+use barbless_release::release::Plan;
 use serde_json::{Value, json};
 
 use super::Parts;
@@ -120,7 +120,7 @@ impl Inspection {
             for item in &snapshot.items {
                 objects.extend(item.object.iter().chain([&item.projection]));
                 // A filter may give the contents of a Secret any shape.
-                if binding.kind == "Secret" && binding.filter != barbless_domain::hook::Projection::Whole {
+                if binding.kind == "Secret" && binding.filter != barbless_package::hook::Projection::Whole {
                     let name = format!("{}/{}", item.namespace, item.name);
                     filtered.push(json!({"kind": "Secret", "metadata": {"name": name}, "data": item.projection}));
                 }

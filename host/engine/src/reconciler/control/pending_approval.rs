@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::{ApplicationInput, Intent};
-use barbless_domain::attachment::policy::{AttachmentRequest, references};
-use barbless_domain::attachment::{AttachmentSpec, Resolved};
-use barbless_domain::event::Failure;
-use barbless_domain::grant::Permission;
-use barbless_domain::grant::approval::{AWAITING_APPROVAL, Approval, ApprovalRequest};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::package::Package;
-use barbless_domain::reason::Code;
-use barbless_domain::release::ReleaseStatus;
-use barbless_domain::release::scope::{InputDigests, PlanScope, ReleaseOwner, options_digest};
+use barbless_package::attachment::policy::{AttachmentRequest, references};
+use barbless_package::attachment::{AttachmentSpec, Resolved};
+use barbless_package::failure::Failure;
+use barbless_package::grant::Permission;
+use barbless_package::grant::approval::{AWAITING_APPROVAL, Approval, ApprovalRequest};
+use barbless_package::identity::ApplicationId;
+use barbless_package::package::Package;
+use barbless_package::reason::Code;
+use barbless_release::application::{ApplicationInput, Intent};
+use barbless_release::release::ReleaseStatus;
+use barbless_release::release::scope::{InputDigests, PlanScope, ReleaseOwner, options_digest};
 
 use super::Parts;
 use super::dry_run::dry_run;

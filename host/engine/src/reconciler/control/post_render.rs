@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::event::Failure;
-use barbless_domain::hook::{Binding, Stage};
-use barbless_domain::pipeline::{App, Order};
-use barbless_domain::reason::Code;
-use barbless_domain::release::Rendered;
-use barbless_domain::values::digest;
+use barbless_lifecycle::pipeline::{App, Order};
+use barbless_package::failure::Failure;
+use barbless_package::hook::{Binding, Stage};
+use barbless_package::reason::Code;
+use barbless_package::values::digest;
+use barbless_release::application::ApplicationInput;
+use barbless_release::release::Rendered;
 
 use super::dry_run::{DryRunLoop, Goal};
 use crate::reconciler::environment::instance::Instance;

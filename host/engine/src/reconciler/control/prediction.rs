@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use barbless_cluster::{ApplyPolicy, Cluster, Foreseen, UnrecordedValues};
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
-use barbless_domain::release::conflict::Rule;
-use barbless_domain::release::forecast::surviving_account;
-use barbless_domain::release::prune_protection::PruneProtection;
-use barbless_domain::release::rejection;
-use barbless_domain::release::scope::ObjectChanges;
-use barbless_domain::release::scope::{GuardedWrite, InputDigests, live_secret_changes, possible_secret_changes};
+use barbless_package::identity::ApplicationId;
+use barbless_package::reason::Code;
+use barbless_release::application::ApplicationInput;
+use barbless_release::release::conflict::Rule;
+use barbless_release::release::forecast::surviving_account;
+use barbless_release::release::prune_protection::PruneProtection;
+use barbless_release::release::rejection;
+use barbless_release::release::scope::ObjectChanges;
+use barbless_release::release::scope::{GuardedWrite, InputDigests, live_secret_changes, possible_secret_changes};
 use tokio::sync::broadcast;
 
 use self::writer::{LOG_LINES_MAX, Writer};

@@ -1,7 +1,7 @@
 //! How the performers treat each kind of work, beside doing it.
 
-use barbless_domain::effect::Work;
-use barbless_domain::hook::Trigger;
+use barbless_lifecycle::effect::Work;
+use barbless_package::hook::Trigger;
 
 pub(super) struct Profile {
     /// The work in words.

@@ -6,12 +6,12 @@
 
 use std::time::Instant;
 
-use barbless_domain::effect::Work;
-use barbless_domain::event::{Answer, Event};
-use barbless_domain::hook::Trigger;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::pipeline::{App, Task};
-use barbless_domain::queue::Ticket;
+use barbless_lifecycle::effect::Work;
+use barbless_lifecycle::event::{Answer, Event};
+use barbless_lifecycle::pipeline::{App, Task};
+use barbless_package::hook::Trigger;
+use barbless_package::identity::ApplicationId;
+use barbless_package::queue::Ticket;
 use tracing::Span;
 use tracing::field::Empty;
 

@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::{ApplicationStatus, EventType};
-use barbless_domain::application::status::StatusHistory;
-use barbless_domain::catalogue::signature::VERIFIED;
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::limits::{RECENT_RUNS, TRACKING_INTERVAL};
-use barbless_domain::pipeline::DeletionStep;
-use barbless_domain::reason::Code;
-use barbless_domain::status::{Activity, Milestone, Status, StatusCondition};
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_lifecycle::pipeline::DeletionStep;
+use barbless_lifecycle::status::{Activity, Milestone, Status, StatusCondition};
+use barbless_package::catalogue::signature::VERIFIED;
+use barbless_package::limits::{RECENT_RUNS, TRACKING_INTERVAL};
+use barbless_package::reason::Code;
+use barbless_release::application::status::StatusHistory;
 use jiff::Timestamp;
 use tokio::sync::watch;
 
@@ -118,8 +118,9 @@ async fn newest(
 /// The conditions that describe the package.
 pub(super) fn package_conditions(parts: &Parts) -> Vec<StatusCondition> {
     let current = parts.packages.current();
-    let mut conditions =
-        Vec::from_iter(current.iter().filter_map(|it| barbless_domain::deckhouse::ignored::condition(&it.package)));
+    let mut conditions = Vec::from_iter(
+        current.iter().filter_map(|it| barbless_package::package::deckhouse::ignored::condition(&it.package)),
+    );
     conditions.extend(parts.env.instance.bundles.verification().map(|outcome| {
         let (status, reason, message) = match outcome {
             Ok(signer) => ("True", "Succeeded".to_owned(), signer),
@@ -138,7 +139,10 @@ fn whole_status(
     deletion_step: Option<DeletionStep>,
 ) -> ApplicationStatus {
     let runs = parts.env.services.runs.summaries(&parts.env.id.to_string(), RECENT_RUNS, |it| !it.is_of_webhook());
-    let history = StatusHistory { recent_runs: runs.iter().map(|run| run.as_ref().into()).collect(), deletion_step };
+    let history = StatusHistory {
+        recent_runs: runs.iter().map(|run| barbless_release::application::status::recent_run(run)).collect(),
+        deletion_step,
+    };
     let mut status = state.read(|app| app.application_status(conditions, history));
     parts.env.instance.redactor.redact_status(&mut status);
     status
@@ -174,9 +178,9 @@ pub(super) async fn persist_deletion(parts: &Parts, step: DeletionStep) -> Resul
 
 #[cfg(test)]
 mod tests {
-    use barbless_domain::identity::ApplicationId;
-    use barbless_domain::pipeline::App;
-    use barbless_domain::release::tracking::Tracking;
+    use barbless_lifecycle::pipeline::App;
+    use barbless_package::identity::ApplicationId;
+    use barbless_release::release::tracking::Tracking;
     use tokio::time::Instant;
 
     use super::*;

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::event::{Event, Failure};
-use barbless_domain::hook::Stage;
-use barbless_domain::pipeline::Order;
-use barbless_domain::values::orphan_kinds;
+use barbless_lifecycle::event::{Event, Failure};
+use barbless_lifecycle::pipeline::Order;
+use barbless_package::hook::Stage;
+use barbless_package::values::orphan_kinds;
+use barbless_release::application::ApplicationInput;
 
 use super::dry_run::{DryRunLoop, Goal, hooks_at};
 use crate::reconciler::environment::auto_grant::Findings;

@@ -5,20 +5,20 @@
 
 use std::sync::Arc;
 
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::attachment::hidden::has_placeholder;
-use barbless_domain::event::Failure;
-use barbless_domain::grant::Scope;
-use barbless_domain::hook::{HookDeclaration, KubernetesBinding, Stage, Trigger};
-use barbless_domain::identity::Gvk;
-use barbless_domain::json;
-use barbless_domain::package::Problem;
-use barbless_domain::patch_collector::Operation;
-use barbless_domain::pipeline::Order;
-use barbless_domain::release::Rendered;
-use barbless_domain::run::{self, RunInput, RunOutcome, Snapshot};
-use barbless_domain::snapshot::Projected;
-use barbless_domain::values::{Computed, Patches, Values, effective_settings};
+use barbless_lifecycle::pipeline::Order;
+use barbless_package::attachment::hidden::has_placeholder;
+use barbless_package::failure::Failure;
+use barbless_package::grant::Scope;
+use barbless_package::hook::snapshot::Projected;
+use barbless_package::hook::{HookDeclaration, KubernetesBinding, Stage, Trigger};
+use barbless_package::identity::Gvk;
+use barbless_package::json;
+use barbless_package::package::Problem;
+use barbless_package::patch_collector::Operation;
+use barbless_package::run::{self, RunInput, RunOutcome, Snapshot};
+use barbless_package::values::{Computed, Patches, Values, effective_settings};
+use barbless_release::application::ApplicationInput;
+use barbless_release::release::Rendered;
 use barbless_sandbox::Responder;
 use serde_json::Value;
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use barbless_domain::grant::Permission;
-use barbless_domain::identity::ApplicationId;
+use barbless_package::grant::Permission;
+use barbless_package::identity::ApplicationId;
 
 use super::locked;
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use barbless_domain::queue::{Moments, Time};
+use barbless_package::queue::{Moments, Time};
 
 /// Longest sleep without looking at the clock: the clock of the machine may jump.
 pub(crate) const SLEEP_MAX: Duration = Duration::from_secs(30);

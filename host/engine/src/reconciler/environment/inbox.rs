@@ -1,6 +1,6 @@
 //! The channel to the loop of an application. It allocates 32 slots at a time, so the events are boxed.
 
-use barbless_domain::event::Event;
+use barbless_lifecycle::event::Event;
 use tokio::sync::mpsc;
 
 #[derive(Debug, Clone)]

@@ -4,28 +4,28 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, RecordSnapshot, UnownedObjects};
-use barbless_domain::attachment::Resolved;
-use barbless_domain::attachment::grant::AttachmentGrant;
-use barbless_domain::attachment::policy::AttachmentPolicy;
-use barbless_domain::configuration::{Configuration, Trust};
-use barbless_domain::effect::Signal;
-use barbless_domain::event::Failure;
-use barbless_domain::external::http::HostPattern;
-use barbless_domain::external::http::{HttpGrant, HttpTransport, MissingGrant};
-use barbless_domain::grant::approval::{Approval, ApprovalRequest};
-use barbless_domain::grant::policy::Policy;
-use barbless_domain::grant::{Grant, Interface, Permission};
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::limits::LimitOverrides;
-use barbless_domain::package::Package;
-use barbless_domain::pipeline::Intervals;
-use barbless_domain::queue::Time;
-use barbless_domain::rbac::Installer;
-use barbless_domain::reason::Code;
-use barbless_domain::release::scope::PlanScope;
-use barbless_domain::requirement::AbsentModules;
-use barbless_domain::run;
-use barbless_domain::settings_from::SourceAccess;
+use barbless_lifecycle::effect::Signal;
+use barbless_lifecycle::pipeline::Intervals;
+use barbless_package::attachment::Resolved;
+use barbless_package::attachment::grant::AttachmentGrant;
+use barbless_package::attachment::policy::AttachmentPolicy;
+use barbless_package::configuration::{Configuration, Trust};
+use barbless_package::failure::Failure;
+use barbless_package::grant::approval::{Approval, ApprovalRequest};
+use barbless_package::grant::policy::Policy;
+use barbless_package::grant::{Grant, Interface, Permission};
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_package::limits::LimitOverrides;
+use barbless_package::package::Package;
+use barbless_package::package::requirement::AbsentModules;
+use barbless_package::queue::Time;
+use barbless_package::reason::Code;
+use barbless_package::run;
+use barbless_package::run::external::http::HostPattern;
+use barbless_package::run::external::http::{HttpGrant, HttpTransport, MissingGrant};
+use barbless_package::values::settings_from::SourceAccess;
+use barbless_release::rbac::Installer;
+use barbless_release::release::scope::PlanScope;
 use serde_json::Value;
 use tokio::sync::watch;
 
@@ -96,7 +96,6 @@ impl Grants {
 }
 
 /// The configuration of one application.
-#[non_exhaustive]
 pub struct Instance {
     /// Which.
     pub id: ApplicationId,

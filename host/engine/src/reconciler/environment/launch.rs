@@ -5,20 +5,20 @@
 use std::sync::Arc;
 
 use barbless_cluster::{RecordSnapshot, UnownedObjects};
-use barbless_domain::application::ReconcileMode;
-use barbless_domain::attachment::script::UnknownInput;
-use barbless_domain::configuration::{Configuration, Trust};
-use barbless_domain::effect::Signal;
-use barbless_domain::grant::Grant;
-use barbless_domain::grant::approval::Approval;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::limits::LimitOverrides;
-use barbless_domain::pipeline::{App, Intervals};
-use barbless_domain::queue::Time;
-use barbless_domain::release::rules::Actor;
-use barbless_domain::release::scope::PlanScope;
-use barbless_domain::requirement::AbsentModules;
-use barbless_domain::settings_from::SourceAccess;
+use barbless_lifecycle::effect::Signal;
+use barbless_lifecycle::pipeline::{App, Intervals};
+use barbless_package::attachment::script::UnknownInput;
+use barbless_package::configuration::{Configuration, Trust};
+use barbless_package::grant::Grant;
+use barbless_package::grant::approval::Approval;
+use barbless_package::identity::ApplicationId;
+use barbless_package::limits::LimitOverrides;
+use barbless_package::package::requirement::AbsentModules;
+use barbless_package::queue::Time;
+use barbless_package::values::settings_from::SourceAccess;
+use barbless_release::application::ReconcileMode;
+use barbless_release::release::rules::Actor;
+use barbless_release::release::scope::PlanScope;
 use tokio::sync::watch;
 
 use super::auto_grant::{AutoGrant, Purpose};

@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-use barbless_domain::event::Failure;
-use barbless_domain::limits::LimitOverrides;
-use barbless_domain::package::{Package, PackageSource};
+use barbless_package::failure::Failure;
+use barbless_package::limits::LimitOverrides;
+use barbless_package::package::{Package, PackageSource};
 use barbless_sandbox::{Component, Sandbox};
 use tokio::sync::OnceCell;
 

@@ -6,9 +6,9 @@
 use std::cell::LazyCell;
 use std::sync::Mutex;
 
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::metrics::result_of;
-use barbless_domain::run::{LogLevel, RunRecord};
+use barbless_package::identity::ApplicationId;
+use barbless_package::run::metrics::result_of;
+use barbless_package::run::{LogLevel, RunRecord};
 use tracing::Level;
 
 use super::locked;

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use barbless_domain::budget::{Bucket, HookUsage, Resource};
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::limits::LimitOverrides;
-use barbless_domain::patch_collector::OperationResult;
-use barbless_domain::run::{LogLine, RunRecord};
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::limits::LimitOverrides;
+use barbless_package::limits::budget::{Bucket, HookUsage, Resource};
+use barbless_package::patch_collector::OperationResult;
+use barbless_package::run::{LogLine, RunRecord};
 
 use super::clock::LoopClock;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use barbless_domain::queue::Time;
+use barbless_package::queue::Time;
 
 use super::seed::Seed;
 

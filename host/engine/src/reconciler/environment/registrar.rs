@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 
 use barbless_cluster::{Cluster, Error};
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::webhook::WebhookKind;
-use barbless_domain::webhook::registration::{Endpoint, configuration_name};
+use barbless_package::hook::webhook::WebhookKind;
+use barbless_package::hook::webhook::registration::{Endpoint, configuration_name};
+use barbless_package::identity::ObjectRef;
 use serde_json::Value;
 use tokio::sync::watch;
 

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
 
 use barbless_cluster::Observation;
-use barbless_domain::event::Event;
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::release::secret_edits::{DeletedSecrets, GeneratedKeys};
-use barbless_domain::values::digest;
+use barbless_lifecycle::event::Event;
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::values::digest;
+use barbless_release::release::secret_edits::{DeletedSecrets, GeneratedKeys};
 use futures::StreamExt as _;
 use serde_json::Value;
 use tokio_util::task::AbortOnDropHandle;

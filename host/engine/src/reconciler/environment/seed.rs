@@ -4,7 +4,7 @@
 
 use std::fmt;
 
-use barbless_domain::identity::ApplicationId;
+use barbless_package::identity::ApplicationId;
 use sha2::{Digest as _, Sha256};
 
 /// A seed. It is not shown in debug output.

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use barbless_cluster::Cluster;
-use barbless_domain::configuration::Trust;
-use barbless_domain::requirement::Platform;
+use barbless_package::configuration::Trust;
+use barbless_package::package::requirement::Platform;
 use barbless_sandbox::Sandbox;
 use tokio::sync::watch;
 

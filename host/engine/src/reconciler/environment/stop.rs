@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, OnceLock};
 
-use barbless_domain::effect::Cause;
-use barbless_domain::reason::Code;
+use barbless_lifecycle::effect::Cause;
+use barbless_package::reason::Code;
 use tokio_util::sync::CancellationToken;
 
 /// Stops one effect, and says why.

@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::{Intent, ReconcileMode};
-use barbless_domain::approval::{PendingDecision, PendingPermissions, PendingSubject};
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::grant::Permission;
-use barbless_domain::grant::approval::{AWAITING_APPROVAL, Approval, ApprovalRequest, widened};
-use barbless_domain::grant::difference::describe;
-use barbless_domain::grant::needs::unneeded_wildcards;
-use barbless_domain::package::{Manifest, Package};
-use barbless_domain::reason::Code;
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_package::grant::Permission;
+use barbless_package::grant::approval::{AWAITING_APPROVAL, Approval, ApprovalRequest, widened};
+use barbless_package::grant::difference::describe;
+use barbless_package::grant::needs::unneeded_wildcards;
+use barbless_package::package::{Manifest, Package};
+use barbless_package::reason::Code;
+use barbless_release::application::{Intent, ReconcileMode};
+use barbless_release::approval::{PendingDecision, PendingPermissions, PendingSubject};
 
 use crate::reconciler::environment::Environment;
 use crate::reconciler::environment::instance::{Grants, Instance};

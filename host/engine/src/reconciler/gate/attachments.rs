@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use barbless_domain::approval::{PendingDecision, PendingPermissions, PendingSubject};
-use barbless_domain::attachment::policy::{AttachmentRequest, references};
-use barbless_domain::attachment::{Content, Extension, Resolved};
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::reason::Code;
-use barbless_domain::release::{Plan, ReleaseAction};
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_package::attachment::policy::{AttachmentRequest, references};
+use barbless_package::attachment::{Content, Extension, Resolved};
+use barbless_package::reason::Code;
+use barbless_release::approval::{PendingDecision, PendingPermissions, PendingSubject};
+use barbless_release::release::{Plan, ReleaseAction};
 
 use super::approvals;
 use crate::bundle::Bundles;

@@ -4,15 +4,15 @@ use std::borrow::Cow;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-use barbless_domain::event::Failure;
-use barbless_domain::gate;
-use barbless_domain::grant::needs::{self, MissingPermission};
-use barbless_domain::grant::{self, Grant, Permission, Request, Scope};
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::patch_collector::Operation;
-use barbless_domain::reason::Code;
-use barbless_domain::release::spec::PlanOptions;
-use barbless_domain::release::{self, Plan, PlanInput};
+use barbless_lifecycle::gate;
+use barbless_package::failure::Failure;
+use barbless_package::grant::needs::{self, MissingPermission};
+use barbless_package::grant::{self, Grant, Permission, Request, Scope};
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::patch_collector::Operation;
+use barbless_package::reason::Code;
+use barbless_release::release::spec::PlanOptions;
+use barbless_release::release::{self, Plan, PlanInput};
 
 use super::PlanOrigin;
 use crate::reconciler::environment::auto_grant::Purpose;

@@ -1,19 +1,19 @@
-//! Applies [`barbless_domain::grant::policy`] to an application: reads the objects that a write refers to, keeps the
+//! Applies [`barbless_package::grant::policy`] to an application: reads the objects that a write refers to, keeps the
 //! exemptions, and reports what is not enforced.
 
 use std::sync::Arc;
 
 use barbless_cluster::{HookWriter, Record, SuspendedRelease, WriteCheck};
-use barbless_domain::event::Failure;
-use barbless_domain::grant::Grant;
-use barbless_domain::grant::policy::pod_security::unknown_rules;
-use barbless_domain::grant::policy::{Exemptions, Need, Origin, Review, Violation};
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::patch_collector::managers::HookManagers;
-use barbless_domain::patch_collector::precheck::EarlierOperations;
-use barbless_domain::reason::Code;
-use barbless_domain::release::Plan;
-use barbless_domain::requirement::Platform;
+use barbless_package::failure::Failure;
+use barbless_package::grant::Grant;
+use barbless_package::grant::policy::pod_security::unknown_rules;
+use barbless_package::grant::policy::{Exemptions, Need, Origin, Review, Violation};
+use barbless_package::identity::ObjectRef;
+use barbless_package::package::requirement::Platform;
+use barbless_package::patch_collector::managers::HookManagers;
+use barbless_package::patch_collector::precheck::EarlierOperations;
+use barbless_package::reason::Code;
+use barbless_release::release::Plan;
 use futures::future::BoxFuture;
 use serde_json::Value;
 

@@ -1,11 +1,11 @@
 //! Keeps the Helm test hooks that the grant denies out of the release record, from which `helm test` would create them.
 
-use barbless_domain::event::Failure;
-use barbless_domain::gate::authorize_test_hook;
-use barbless_domain::grant::Grant;
-use barbless_domain::grant::policy::{ProvidedObjects, Review};
-use barbless_domain::reason::Code;
-use barbless_domain::release::{HelmHook, HookEvent, Plan, ReleaseAction};
+use barbless_lifecycle::gate::authorize_test_hook;
+use barbless_package::failure::Failure;
+use barbless_package::grant::Grant;
+use barbless_package::grant::policy::{ProvidedObjects, Review};
+use barbless_package::reason::Code;
+use barbless_release::release::{HelmHook, HookEvent, Plan, ReleaseAction};
 
 use super::{Gate, policy};
 use crate::reconciler::environment::Environment;

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use barbless_cluster::{Cluster, Error};
-use barbless_domain::gate::DataAtRisk;
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::Plan;
-use barbless_domain::release::claim_use::{ClaimUse, VolumeRisk};
+use barbless_lifecycle::gate::DataAtRisk;
+use barbless_package::identity::ObjectRef;
+use barbless_release::release::Plan;
+use barbless_release::release::claim_use::{ClaimUse, VolumeRisk};
 
 /// Adds the PVCs of `deployed` that are missing or have come back empty, or that the plan replaces. A PVC that may not be read
 /// counts as none of these.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use barbless_cluster::Observation;
-use barbless_domain::drift::fingerprint;
+use barbless_release::drift::fingerprint;
 use serde_json::Value;
 
 /// By the names of the release's objects of one kind.

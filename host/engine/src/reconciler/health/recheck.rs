@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use barbless_domain::json::memory_of;
+use barbless_package::json::memory_of;
 use serde_json::Value;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 

@@ -1,12 +1,12 @@
 //! Checks operations against the grant. A denial names all permissions that a run lacks, so that one edit of the manifest or
 //! grant is enough.
 
-use barbless_domain::event::Failure;
-use barbless_domain::grant::needs::MissingPermission;
-use barbless_domain::grant::{self, Request, Scope};
-use barbless_domain::patch_collector::Operation;
-use barbless_domain::reason::Code;
-use barbless_domain::run::RunOutcome;
+use barbless_package::failure::Failure;
+use barbless_package::grant::needs::MissingPermission;
+use barbless_package::grant::{self, Request, Scope};
+use barbless_package::patch_collector::Operation;
+use barbless_package::reason::Code;
+use barbless_package::run::RunOutcome;
 
 use super::{Callee, Refusal, Until};
 use crate::reconciler::environment::stop::Stop;

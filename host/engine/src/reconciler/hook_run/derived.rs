@@ -3,14 +3,14 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use barbless_domain::event::Failure;
-use barbless_domain::external::{Exchange, Request};
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::reason::Code;
-use barbless_domain::run::facts::{ReleaseChange, RevisionAction, RunTask};
-use barbless_domain::run::{RunInput, RunOutcome};
-use barbless_domain::values::derived::{Classification, Derived, OutsideInput, Repetition, absolute, may_be_derived};
-use barbless_domain::values::{Computed, Values, subchart_defaults};
+use barbless_package::failure::Failure;
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::reason::Code;
+use barbless_package::run::external::{Exchange, Request};
+use barbless_package::run::facts::{ReleaseChange, RevisionAction, RunTask};
+use barbless_package::run::{RunInput, RunOutcome};
+use barbless_package::values::derived::{Classification, Derived, OutsideInput, Repetition, absolute, may_be_derived};
+use barbless_package::values::{Computed, Values, subchart_defaults};
 use barbless_sandbox::Recorded;
 use serde_json::Value;
 

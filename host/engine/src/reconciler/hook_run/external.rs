@@ -5,14 +5,14 @@ use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use barbless_cluster::ListBound;
-use barbless_domain::external::http::{Destination, HttpGrant, MissingGrant, check_request, requested_hosts};
-use barbless_domain::external::{Collection, HttpRequest, Request, Response};
-use barbless_domain::grant::needs::MissingPermission;
-use barbless_domain::grant::{self, Interface, Scope};
-use barbless_domain::limits::Limit;
-use barbless_domain::outage::is_outage;
-use barbless_domain::release::Rendered;
-use barbless_domain::run::{Clock, RunEnd};
+use barbless_package::error::outage::is_outage;
+use barbless_package::grant::needs::MissingPermission;
+use barbless_package::grant::{self, Interface, Scope};
+use barbless_package::limits::Limit;
+use barbless_package::run::external::http::{Destination, HttpGrant, MissingGrant, check_request, requested_hosts};
+use barbless_package::run::external::{Collection, HttpRequest, Request, Response};
+use barbless_package::run::{Clock, RunEnd};
+use barbless_release::release::Rendered;
 use barbless_sandbox::{PendingResponse, Responder};
 use serde_json::json;
 

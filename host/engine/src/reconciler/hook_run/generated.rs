@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use barbless_domain::external::{Exchange, Response};
-use barbless_domain::run::{RunInput, RunOutcome, SnapshotState};
-use barbless_domain::values::generated::{accept_deliberate, keep_previous, with_replacements};
+use barbless_package::run::external::{Exchange, Response};
+use barbless_package::run::{RunInput, RunOutcome, SnapshotState};
+use barbless_package::values::generated::{accept_deliberate, keep_previous, with_replacements};
 use barbless_sandbox::Recorded;
 use serde_json::Value;
 

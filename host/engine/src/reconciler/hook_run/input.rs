@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::package::Package;
-use barbless_domain::run::RunInput;
-use barbless_domain::run::facts::RunFacts;
-use barbless_domain::values::Computed;
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::package::Package;
+use barbless_package::run::RunInput;
+use barbless_package::run::facts::RunFacts;
+use barbless_package::values::Computed;
 
 use super::{Callee, HookRunner, view};
 use crate::reconciler::package::values::visible_to;

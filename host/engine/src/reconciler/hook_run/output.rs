@@ -2,12 +2,12 @@
 
 use std::borrow::Borrow;
 
-use barbless_domain::event::Failure;
-use barbless_domain::grant::Scope;
-use barbless_domain::patch_collector::{Operation, OperationResult};
-use barbless_domain::reason::Code;
-use barbless_domain::run::{RunEffects, RunOutcome};
-use barbless_domain::values::derived::Derived;
+use barbless_package::failure::Failure;
+use barbless_package::grant::Scope;
+use barbless_package::patch_collector::{Operation, OperationResult};
+use barbless_package::reason::Code;
+use barbless_package::run::{RunEffects, RunOutcome};
+use barbless_package::values::derived::Derived;
 use futures::future::BoxFuture;
 use tokio::sync::MutexGuard;
 

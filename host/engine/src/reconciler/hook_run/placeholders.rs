@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use barbless_domain::attachment::hidden::{self, has_placeholder, with_other_placeholders};
-use barbless_domain::event::Failure;
-use barbless_domain::external::{Exchange, Response};
-use barbless_domain::run::{RunEffects, RunInput, RunOutcome, Snapshot, SnapshotItem};
+use barbless_package::attachment::hidden::{self, has_placeholder, with_other_placeholders};
+use barbless_package::failure::Failure;
+use barbless_package::run::external::{Exchange, Response};
+use barbless_package::run::{RunEffects, RunInput, RunOutcome, Snapshot, SnapshotItem};
 use barbless_sandbox::Recorded;
 use serde_json::json;
 

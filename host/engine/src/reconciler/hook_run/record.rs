@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::patch_collector::OperationResult;
-use barbless_domain::run::{InputOutline, RunEnd, RunRecord, Usage};
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::patch_collector::OperationResult;
+use barbless_package::run::{InputOutline, RunEnd, RunRecord, Usage};
 use barbless_sandbox::EndedRun;
 use serde_json::json;
 

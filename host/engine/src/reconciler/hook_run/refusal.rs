@@ -1,12 +1,12 @@
 //! Why the output of a run does not take effect.
 
-use barbless_domain::approval::PendingDecision;
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::limits::SETTLING;
-use barbless_domain::outage;
-use barbless_domain::patch_collector::{Operation, OperationResult, PartialResult};
-use barbless_domain::reason::{Code, ExitClass};
-use barbless_domain::run::RunEnd;
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_package::error::outage;
+use barbless_package::limits::SETTLING;
+use barbless_package::patch_collector::{Operation, OperationResult, PartialResult};
+use barbless_package::reason::{Code, ExitClass};
+use barbless_package::run::RunEnd;
+use barbless_release::approval::PendingDecision;
 
 use super::Interruption;
 use crate::redaction::secrets::Secrets;

@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, OnceLock};
 
-use barbless_domain::external::{Request, Response};
-use barbless_domain::run::facts::{RunState, RunTask};
+use barbless_package::run::external::{Request, Response};
+use barbless_package::run::facts::{RunState, RunTask};
 use barbless_sandbox::{PendingResponse, Responder};
 use serde_json::Value;
 
@@ -43,7 +43,7 @@ impl<'a> RunInputs<'a> {
     /// The base values, as the hook may see them.
     fn base(&self) -> Option<&Value> {
         let compute = || {
-            let base = self.packages.read_values(barbless_domain::values::Values::without_hooks)?;
+            let base = self.packages.read_values(barbless_package::values::Values::without_hooks)?;
             Some(visible_to(self.packages, self.package, subcharts::with_defaults(self.packages, base)).values)
         };
         self.base.get_or_init(compute).as_deref()

@@ -1,6 +1,6 @@
 //! How long the host may take for what a hook has asked for.
 
-use barbless_domain::limits::SETTLING;
+use barbless_package::limits::SETTLING;
 use tokio::time::Instant;
 
 use crate::reconciler::environment::stop::Stop;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_domain::attachment::hidden::{HiddenValues, reveal_names};
-use barbless_domain::run::{Snapshot, SnapshotItem};
+use barbless_package::attachment::hidden::{HiddenValues, reveal_names};
+use barbless_package::run::{Snapshot, SnapshotItem};
 
 use crate::reconciler::environment::Environment;
 use crate::reconciler::package::LoadedPackage;

@@ -1,8 +1,8 @@
 //! Decides from the stored progress of a request whether its hook runs again.
 
-use barbless_domain::action::{ActionProgress, outcome_unknown};
-use barbless_domain::event::Failure;
-use barbless_domain::reason::Code;
+use barbless_package::failure::Failure;
+use barbless_package::hook::action::{ActionProgress, outcome_unknown};
+use barbless_package::reason::Code;
 
 use crate::reconciler::hook_run::HookRunner;
 use crate::reconciler::package::LoadedPackage;

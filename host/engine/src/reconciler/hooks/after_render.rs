@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use barbless_domain::attachment::draft::Edits;
-use barbless_domain::event::Failure;
-use barbless_domain::run::{LogLevel, RunEnd, SnapshotState};
-use barbless_domain::values::Computed;
+use barbless_package::attachment::draft::Edits;
+use barbless_package::failure::Failure;
+use barbless_package::run::{LogLevel, RunEnd, SnapshotState};
+use barbless_package::values::Computed;
 use sha2::{Digest as _, Sha256};
 
 use crate::progress::Notice;

@@ -1,11 +1,11 @@
 //! What sets the run for one object apart from other runs of a hook.
 
-use barbless_domain::controller::{ObjectRun, ObjectState};
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::hook::Trigger;
-use barbless_domain::patch_collector::OperationResult;
-use barbless_domain::pipeline::NOT_SYNCHRONISED;
-use barbless_domain::run::{RunInput, RunRecord, SnapshotState};
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_lifecycle::pipeline::NOT_SYNCHRONISED;
+use barbless_package::hook::Trigger;
+use barbless_package::hook::controller::{ObjectRun, ObjectState};
+use barbless_package::patch_collector::OperationResult;
+use barbless_package::run::{RunInput, RunRecord, SnapshotState};
 
 use crate::reconciler::hook_run::HookRunner;
 use crate::reconciler::package::LoadedPackage;

@@ -1,8 +1,8 @@
 //! Finishes a run that was interrupted between its first operation and the storing of its values, before its hook runs again.
 //! It passes the same checks as a new run.
 
-use barbless_domain::action::{ActionProgress, outcome_unknown};
-use barbless_domain::values::unfinished::UnfinishedRun;
+use barbless_package::hook::action::{ActionProgress, outcome_unknown};
+use barbless_package::values::unfinished::UnfinishedRun;
 
 use crate::reconciler::environment::stop::Stop;
 use crate::reconciler::hook_run::{Callee, HookRunner, Output, Refusal};

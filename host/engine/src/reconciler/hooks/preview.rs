@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use barbless_domain::event::Failure;
-use barbless_domain::external::{Request, Response};
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::patch_collector::{AfterFailure, Operation};
-use barbless_domain::run::facts::RunTask;
-use barbless_domain::run::{LogLine, PreviewMemory, RunEnd};
+use barbless_package::failure::Failure;
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::patch_collector::{AfterFailure, Operation};
+use barbless_package::run::external::{Request, Response};
+use barbless_package::run::facts::RunTask;
+use barbless_package::run::{LogLine, PreviewMemory, RunEnd};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 

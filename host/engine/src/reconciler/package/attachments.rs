@@ -3,20 +3,20 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::{Intent, ReconcileMode};
-use barbless_domain::attachment::grant::AttachmentGrant;
-use barbless_domain::attachment::script::ScriptOptions;
-use barbless_domain::attachment::{self, Attachment, AttachmentSpec, Content, InlineHook, Resolved, ScriptSource};
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::external::http::HostPattern;
-use barbless_domain::grant::ineffective;
-use barbless_domain::grant::{Grant, Interface};
-use barbless_domain::hook::Stage;
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::package::{Package, PackageSource};
-use barbless_domain::reason::Code;
-use barbless_domain::sensitive::marked_paths;
-use barbless_domain::values::effective_settings;
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_package::attachment::grant::AttachmentGrant;
+use barbless_package::attachment::script::ScriptOptions;
+use barbless_package::attachment::{self, Attachment, AttachmentSpec, Content, InlineHook, Resolved, ScriptSource};
+use barbless_package::grant::ineffective;
+use barbless_package::grant::{Grant, Interface};
+use barbless_package::hook::Stage;
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::package::{Package, PackageSource};
+use barbless_package::reason::Code;
+use barbless_package::run::external::http::HostPattern;
+use barbless_package::values::effective_settings;
+use barbless_package::values::sensitive::marked_paths;
+use barbless_release::application::{Intent, ReconcileMode};
 use serde_json::Value;
 
 use super::link::link;

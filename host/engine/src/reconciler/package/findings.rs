@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use barbless_domain::attachment::Resolved;
+use barbless_package::attachment::Resolved;
 use tokio::time::Instant;
 
 use crate::reconciler::environment::locked;

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::Intent;
-use barbless_domain::application::hold::{self, RestoredInputs};
-use barbless_domain::event::Answer;
-use barbless_domain::reason::Code;
-use barbless_domain::release::ReleaseStatus;
+use barbless_lifecycle::event::Answer;
+use barbless_package::reason::Code;
+use barbless_release::application::Intent;
+use barbless_release::application::hold::{self, RestoredInputs};
+use barbless_release::release::ReleaseStatus;
 
 use crate::reconciler::environment::Environment;
 use crate::reconciler::records;

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_domain::attachment;
-use barbless_domain::declaration::{ComponentDeclarations, Hook, Hooks, v1};
-use barbless_domain::event::Failure;
-use barbless_domain::external::http::{MissingGrant, requested_hosts};
-use barbless_domain::grant::{Grant, Permission};
-use barbless_domain::package::PackageType;
-use barbless_domain::reason::Code;
-use barbless_domain::release::object_names::ObjectNames;
+use barbless_package::attachment;
+use barbless_package::failure::Failure;
+use barbless_package::grant::{Grant, Permission};
+use barbless_package::hook::declaration::{ComponentDeclarations, Hook, Hooks, v1};
+use barbless_package::package::PackageType;
+use barbless_package::reason::Code;
+use barbless_package::run::external::http::{MissingGrant, requested_hosts};
+use barbless_release::release::object_names::ObjectNames;
 use barbless_sandbox::{PrepareError, World};
 
 use super::attachments::AttachedAs;

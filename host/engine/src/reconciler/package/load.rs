@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use barbless_cluster::{Record, RecordSnapshot};
-use barbless_domain::application::Intent;
-use barbless_domain::deckhouse::ignored;
-use barbless_domain::event::{Answer, Failure, Loaded};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
-use barbless_domain::release::{ReleaseStatus, rendering, revision};
+use barbless_lifecycle::event::{Answer, Failure, Loaded};
+use barbless_package::identity::ApplicationId;
+use barbless_package::package::deckhouse::ignored;
+use barbless_package::reason::Code;
+use barbless_release::application::Intent;
+use barbless_release::release::{ReleaseStatus, rendering, revision};
 use serde_json::{Map, Value};
 use tokio::time::Instant;
 

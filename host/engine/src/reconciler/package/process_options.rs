@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use barbless_cluster::{Record, SuspendedRelease};
-use barbless_domain::package::{MANIFEST, PackageType};
-use barbless_domain::release::ReleaseStatus;
-use barbless_domain::release::object_names::ObjectNames;
+use barbless_package::package::{MANIFEST, PackageType};
+use barbless_release::release::ReleaseStatus;
+use barbless_release::release::object_names::ObjectNames;
 use barbless_sandbox::ProcessOptions;
 
 use super::{LinkedComponent, LoadedPackage};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use barbless_domain::run::ValuesChange;
-use barbless_domain::values::Patches;
+use barbless_package::run::ValuesChange;
+use barbless_package::values::Patches;
 
 use super::Packages;
 use crate::redaction::hook_values::{ProvisionalRun, texts_of};

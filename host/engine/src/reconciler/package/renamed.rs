@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use barbless_cluster::Record;
-use barbless_domain::event::Failure;
+use barbless_package::failure::Failure;
 
 use super::Packages;
 use crate::reconciler::gate::policy;

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use barbless_domain::application::Intent;
-use barbless_domain::event::Failure;
-use barbless_domain::requirement::Platform;
-use barbless_domain::values::Patches;
+use barbless_package::failure::Failure;
+use barbless_package::package::requirement::Platform;
+use barbless_package::values::Patches;
+use barbless_release::application::Intent;
 
 use super::values::values_of;
 use super::{LinkedComponent, LoadedPackage, Packages};

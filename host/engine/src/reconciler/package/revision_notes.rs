@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::Plan;
-use barbless_domain::release::transition::{AppliedState, Transition};
-use barbless_domain::run::facts::{RevisionFailure, RevisionPlan};
+use barbless_package::identity::ObjectRef;
+use barbless_package::run::facts::{RevisionFailure, RevisionPlan};
+use barbless_release::release::Plan;
+use barbless_release::release::transition::{AppliedState, Transition};
 
 use crate::reconciler::environment::locked;
 

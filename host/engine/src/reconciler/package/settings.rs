@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use barbless_domain::event::Failure;
-use barbless_domain::package::Package;
-use barbless_domain::reason::Code;
+use barbless_package::failure::Failure;
+use barbless_package::package::Package;
+use barbless_package::reason::Code;
 use barbless_sandbox::{JqError, Sandbox};
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;

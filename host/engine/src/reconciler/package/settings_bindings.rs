@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use barbless_domain::attachment::{declared_name, qualify};
-use barbless_domain::declaration::{ComponentDeclarations, Hooks};
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::hook::Binding;
-use barbless_domain::reason::Code;
-use barbless_domain::run::Instance;
-use barbless_domain::values::Computed;
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_package::attachment::{declared_name, qualify};
+use barbless_package::hook::Binding;
+use barbless_package::hook::declaration::{ComponentDeclarations, Hooks};
+use barbless_package::reason::Code;
+use barbless_package::run::Instance;
+use barbless_package::values::Computed;
 use barbless_sandbox::{CallError, World};
 use serde_json::Value;
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use barbless_domain::event::Failure;
-use barbless_domain::values::{Computed, subchart_defaults};
+use barbless_package::failure::Failure;
+use barbless_package::values::{Computed, subchart_defaults};
 use barbless_template as template;
 use serde_json::Value;
 

@@ -2,8 +2,8 @@
 
 use std::sync::Mutex;
 
-use barbless_domain::application::Intent;
-use barbless_domain::release::incomplete::FailedSynchronizations;
+use barbless_release::application::Intent;
+use barbless_release::release::incomplete::FailedSynchronizations;
 
 use super::Packages;
 use crate::reconciler::environment::locked;

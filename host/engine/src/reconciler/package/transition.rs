@@ -1,10 +1,10 @@
 //! Keeps what lifecycle runs are told about the release.
 
 use barbless_cluster::Record;
-use barbless_domain::package::Package;
-use barbless_domain::release::ReleaseStatus;
-use barbless_domain::release::transition::{AppliedState, Transition, without_masked};
-use barbless_domain::values::digest;
+use barbless_package::package::Package;
+use barbless_package::values::digest;
+use barbless_release::release::ReleaseStatus;
+use barbless_release::release::transition::{AppliedState, Transition, without_masked};
 use serde_json::Value;
 
 use crate::redaction::Redactor;

@@ -6,13 +6,13 @@
 use std::collections::BTreeSet;
 
 use barbless_cluster::{Record, UnrecordedValues};
-use barbless_domain::action::StoredAction;
-use barbless_domain::application::Intent;
-use barbless_domain::event::Failure;
-use barbless_domain::patch_collector::{Operation, OperationResult};
-use barbless_domain::values::Patches;
-use barbless_domain::values::Values;
-use barbless_domain::values::unfinished::UnfinishedRun;
+use barbless_package::failure::Failure;
+use barbless_package::hook::action::StoredAction;
+use barbless_package::patch_collector::{Operation, OperationResult};
+use barbless_package::values::Patches;
+use barbless_package::values::Values;
+use barbless_package::values::unfinished::UnfinishedRun;
+use barbless_release::application::Intent;
 
 use super::Packages;
 use crate::reconciler::environment::cluster_failure;

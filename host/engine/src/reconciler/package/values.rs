@@ -4,19 +4,19 @@ use std::sync::Arc;
 
 use barbless_cluster::Record;
 use barbless_cluster::UnrecordedValues;
-use barbless_domain::application::Intent;
-use barbless_domain::attachment::{self, hidden};
-use barbless_domain::event::Failure;
-use barbless_domain::grant::{self, Request, Scope};
-use barbless_domain::identity::Gvk;
-use barbless_domain::package::{Package, Problem};
-use barbless_domain::patch_collector::Operation;
-use barbless_domain::reason::Code;
-use barbless_domain::release::Rendered;
-use barbless_domain::release::adoption::{drop_spent_nulls, with_helm_values, without_taken_back};
-use barbless_domain::run::{RunInput, RunOutcome, ValuesChange};
-use barbless_domain::values::derived::Derived;
-use barbless_domain::values::{Computed, Patches, Unfit, Values, digest};
+use barbless_package::attachment::{self, hidden};
+use barbless_package::failure::Failure;
+use barbless_package::grant::{self, Request, Scope};
+use barbless_package::identity::Gvk;
+use barbless_package::package::{Package, Problem};
+use barbless_package::patch_collector::Operation;
+use barbless_package::reason::Code;
+use barbless_package::run::{RunInput, RunOutcome, ValuesChange};
+use barbless_package::values::derived::Derived;
+use barbless_package::values::{Computed, Patches, Unfit, Values, digest};
+use barbless_release::application::Intent;
+use barbless_release::release::Rendered;
+use barbless_release::release::adoption::{drop_spent_nulls, with_helm_values, without_taken_back};
 use barbless_sandbox::Verdict;
 use barbless_template as template;
 use serde_json::{Map, Value};
@@ -108,7 +108,7 @@ async fn configure_with(packages: &Packages, settings: Value, helm_values: &Map<
     let compute = || {
         let data = packages.data();
         if let Some(deployed) = package.deployed_settings.as_ref().filter(|_| data.applied.is_none()) {
-            barbless_domain::values::effective_settings(&package.package, &settings, Some(deployed))?;
+            barbless_package::values::effective_settings(&package.package, &settings, Some(deployed))?;
         }
         if let Some(waiting) = &data.unrestored {
             return restored(Arc::clone(&layered), settings.clone(), waiting);
@@ -219,7 +219,7 @@ pub(crate) fn restored(
     settings: Value,
     patches: &Patches,
 ) -> Result<(Values, Vec<Unfit>), Vec<Problem>> {
-    let bytes = barbless_domain::limits::GuestLimits::default().values_bytes;
+    let bytes = barbless_package::limits::GuestLimits::default().values_bytes;
     Values::restored(package, settings, patches, bytes)
 }
 
@@ -241,7 +241,7 @@ pub(crate) fn values_of(
     patches: Patches,
     applied: Option<&Computed>,
 ) -> Result<Values, Vec<Problem>> {
-    let bytes = barbless_domain::limits::GuestLimits::default().values_bytes;
+    let bytes = barbless_package::limits::GuestLimits::default().values_bytes;
     Values::new(package, settings, patches, applied, bytes)
 }
 

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use barbless_domain::event::Failure;
-use barbless_domain::grant::needs::MissingPermission;
-use barbless_domain::grant::{self, Grant, Request, Scope};
-use barbless_domain::hook::KubernetesBinding;
-use barbless_domain::identity::Gvk;
-use barbless_domain::reason::Code;
-use barbless_domain::release::{Rendered, assumed_scope};
+use barbless_package::failure::Failure;
+use barbless_package::grant::needs::MissingPermission;
+use barbless_package::grant::{self, Grant, Request, Scope};
+use barbless_package::hook::KubernetesBinding;
+use barbless_package::identity::Gvk;
+use barbless_package::reason::Code;
+use barbless_release::release::{Rendered, assumed_scope};
 
 use super::LoadedPackage;
 use crate::reconciler::environment::auto_grant::Purpose;

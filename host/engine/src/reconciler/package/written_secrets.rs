@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
-use barbless_domain::event::Failure;
-use barbless_domain::values::{Patches, Values};
+use barbless_package::failure::Failure;
+use barbless_package::values::{Patches, Values};
 
 use super::{LoadedPackage, Packages};
 use crate::reconciler::environment::cluster_failure;

@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use barbless_cluster::HookWriter;
-use barbless_domain::application::Intent;
-use barbless_domain::approval::APPROVE_DELETION;
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::gate::{AdmittedOperations, DataAtRisk, DeletionRule, admit_operations};
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::patch_collector::{Action, Operation};
-use barbless_domain::release::ReleaseAction;
-use barbless_domain::release::scope::{GuardedWrite, PlanScope};
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_lifecycle::gate::{AdmittedOperations, DataAtRisk, DeletionRule, admit_operations};
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::identity::ObjectRef;
+use barbless_package::patch_collector::{Action, Operation};
+use barbless_release::application::Intent;
+use barbless_release::approval::APPROVE_DELETION;
+use barbless_release::release::ReleaseAction;
+use barbless_release::release::scope::{GuardedWrite, PlanScope};
 
 use crate::reconciler::environment::{Environment, cluster_failure};
 use crate::reconciler::gate;

@@ -1,10 +1,10 @@
 //! Applies the operations of a run in order, within its time limit.
 
 use barbless_cluster::{Cluster, HookWrite, HookWriter};
-use barbless_domain::event::Failure;
-use barbless_domain::gate::AdmittedOperations;
-use barbless_domain::limits::SETTLING_GRACE;
-use barbless_domain::patch_collector::{AfterFailure, OUTCOME_UNKNOWN, Operation, OperationResult};
+use barbless_lifecycle::gate::AdmittedOperations;
+use barbless_package::failure::Failure;
+use barbless_package::limits::SETTLING_GRACE;
+use barbless_package::patch_collector::{AfterFailure, OUTCOME_UNKNOWN, Operation, OperationResult};
 use futures::future::BoxFuture;
 
 use super::foreground;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use barbless_cluster::Cluster;
-use barbless_domain::patch_collector::{Action, Operation, Propagation};
+use barbless_package::patch_collector::{Action, Operation, Propagation};
 
 const WAIT: Duration = Duration::from_secs(20);
 const FIRST_PAUSE: Duration = Duration::from_millis(20);

@@ -1,12 +1,12 @@
 //! The writer that changes the cluster. The order is fixed: pass the data check, store the run as unfinished, apply the
 //! operations in order, and commit the values.
 
-use barbless_domain::action::ActionProgress;
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::patch_collector::{AfterFailure, Operation, OperationResult};
-use barbless_domain::reason::Code;
-use barbless_domain::values::digest;
-use barbless_domain::values::unfinished::UnfinishedRun;
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_package::hook::action::ActionProgress;
+use barbless_package::patch_collector::{AfterFailure, Operation, OperationResult};
+use barbless_package::reason::Code;
+use barbless_package::values::digest;
+use barbless_package::values::unfinished::UnfinishedRun;
 use futures::future::BoxFuture;
 use serde_json::json;
 

@@ -1,10 +1,10 @@
 //! The writer of a dry run: it keeps the values, and tries the operations without applying them.
 
 use barbless_cluster::ForeseenOperation;
-use barbless_domain::event::Failure;
-use barbless_domain::patch_collector::{Operation, OperationResult};
-use barbless_domain::reason::Code;
-use barbless_domain::run::PreviewMemory;
+use barbless_package::failure::Failure;
+use barbless_package::patch_collector::{Operation, OperationResult};
+use barbless_package::reason::Code;
+use barbless_package::run::PreviewMemory;
 use futures::future::BoxFuture;
 
 use super::data_loss::PreviewCheck;

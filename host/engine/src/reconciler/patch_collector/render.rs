@@ -1,16 +1,16 @@
 //! The writer of an `afterRender` hook. Its operations edit the rendered objects, and nothing reaches the cluster.
 
 use barbless_cluster::Jq as _;
-use barbless_domain::attachment::draft::{Draft, Edits, drop_unchanged};
-use barbless_domain::attachment::hidden::HiddenValues;
-use barbless_domain::event::Failure;
-use barbless_domain::grant::Scope;
-use barbless_domain::grant::needs::MissingPermission;
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::patch_collector::{Action, Operation, OperationResult};
-use barbless_domain::reason::Code;
-use barbless_domain::release::{Rendered, assumed_scope, defined_kinds, without_lists};
-use barbless_domain::run::Snapshot;
+use barbless_package::attachment::draft::{Draft, Edits, drop_unchanged};
+use barbless_package::attachment::hidden::HiddenValues;
+use barbless_package::failure::Failure;
+use barbless_package::grant::Scope;
+use barbless_package::grant::needs::MissingPermission;
+use barbless_package::identity::ObjectRef;
+use barbless_package::patch_collector::{Action, Operation, OperationResult};
+use barbless_package::reason::Code;
+use barbless_package::run::Snapshot;
+use barbless_release::release::{Rendered, assumed_scope, defined_kinds, without_lists};
 use futures::future::BoxFuture;
 use serde_json::Value;
 

@@ -1,6 +1,6 @@
 //! The writer of a webhook. It takes the response to the API server, and changes nothing.
 
-use barbless_domain::webhook::Reply;
+use barbless_package::hook::webhook::Reply;
 use futures::future::BoxFuture;
 
 use crate::reconciler::hook_run::{Accepted, Destination, Output, Results, Settled, Writer};

@@ -1,7 +1,7 @@
 //! The writer of a test case. It keeps the values and lists the operations.
 
-use barbless_domain::event::Failure;
-use barbless_domain::patch_collector::Operation;
+use barbless_package::failure::Failure;
+use barbless_package::patch_collector::Operation;
 use futures::future::BoxFuture;
 
 use crate::reconciler::hook_run::{Accepted, Destination, Output, Refusal, Results, Settled, Writer};

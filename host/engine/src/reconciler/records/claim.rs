@@ -3,12 +3,12 @@
 //! With `take-over`, that can be the history of a deleted Application of another name. Nothing is written here.
 
 use barbless_cluster::{Record, ReleaseStore};
-use barbless_domain::application::{Intent, ReconcileMode};
-use barbless_domain::event::Failure;
-use barbless_domain::reason::Code;
-use barbless_domain::release::access::ReleaseAccess;
-use barbless_domain::release::rename::{KeptRevision, Obstacle};
-use barbless_domain::values::Patches;
+use barbless_package::failure::Failure;
+use barbless_package::reason::Code;
+use barbless_package::values::Patches;
+use barbless_release::application::{Intent, ReconcileMode};
+use barbless_release::release::access::ReleaseAccess;
+use barbless_release::release::rename::{KeptRevision, Obstacle};
 
 use crate::reconciler::environment::{Environment, cluster_failure};
 

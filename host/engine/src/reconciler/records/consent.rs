@@ -1,10 +1,10 @@
 //! Keeps an operator without its admission webhook from adopting a release for a user who may not read it.
 
 use barbless_cluster::{Record, ReleaseStore};
-use barbless_domain::application::Intent;
-use barbless_domain::event::Failure;
-use barbless_domain::identity::Gvk;
-use barbless_domain::release::adoption;
+use barbless_package::failure::Failure;
+use barbless_package::identity::Gvk;
+use barbless_release::application::Intent;
+use barbless_release::release::adoption;
 
 use crate::reconciler::environment::{Environment, cluster_failure};
 

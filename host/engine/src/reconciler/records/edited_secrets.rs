@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use barbless_cluster::Record;
-use barbless_domain::application::{Intent, ReconcileMode};
-use barbless_domain::event::Failure;
-use barbless_domain::reason::Code;
-use barbless_domain::release::rendering::rotation_target;
-use barbless_domain::release::scope::{self, GuardedWrite};
-use barbless_domain::release::secret_edits::{GeneratedKeys, SecretEdits};
-use barbless_domain::release::{Plan, ReleaseIdentity, ReleaseStatus};
+use barbless_package::failure::Failure;
+use barbless_package::reason::Code;
+use barbless_release::application::{Intent, ReconcileMode};
+use barbless_release::release::rendering::rotation_target;
+use barbless_release::release::scope::{self, GuardedWrite};
+use barbless_release::release::secret_edits::{GeneratedKeys, SecretEdits};
+use barbless_release::release::{Plan, ReleaseIdentity, ReleaseStatus};
 use barbless_template::{GeneratedValues, ReleaseState};
 use serde::Deserialize as _;
 

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use barbless_cluster::{Record, helm_marks};
-use barbless_domain::application::Intent;
-use barbless_domain::event::Failure;
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::adoption::{self, Adoption, IntegerSearch};
-use barbless_domain::release::integers::{self, Integers};
-use barbless_domain::release::prune_protection::PruneProtection;
-use barbless_domain::release::{Plan, ReleaseStatus, conflict};
+use barbless_package::failure::Failure;
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::identity::ObjectRef;
+use barbless_release::application::Intent;
+use barbless_release::release::adoption::{self, Adoption, IntegerSearch};
+use barbless_release::release::integers::{self, Integers};
+use barbless_release::release::prune_protection::PruneProtection;
+use barbless_release::release::{Plan, ReleaseStatus, conflict};
 use barbless_template::ReleaseState;
 
 use super::manifests::ReleaseRenderer;

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use barbless_domain::application::Intent;
-use barbless_domain::attachment::draft::{Change, Draft, Edits, Growth, commit};
-use barbless_domain::attachment::patch::Patch;
-use barbless_domain::attachment::{Attachment, Content};
-use barbless_domain::hook::Stage;
-use barbless_domain::reason::Code;
+use barbless_package::attachment::draft::{Change, Draft, Edits, Growth, commit};
+use barbless_package::attachment::patch::Patch;
+use barbless_package::attachment::{Attachment, Content};
+use barbless_package::hook::Stage;
+use barbless_package::reason::Code;
+use barbless_release::application::Intent;
 
 use super::Release;
 use crate::reconciler::hooks::after_render::{self, EditError, RenderInput};

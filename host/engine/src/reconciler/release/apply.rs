@@ -4,22 +4,22 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_cluster::{Applied, Change, DeployError, ExpectedHistory, NewRevision, ReleaseWriter};
-use barbless_domain::application::Intent;
-use barbless_domain::effect::RenderedPlan;
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::gate::AdmittedPlan;
-use barbless_domain::limits;
-use barbless_domain::reason::Code;
-use barbless_domain::release::access::ReleaseAccess;
-use barbless_domain::release::cause::RevisionCause;
-use barbless_domain::release::data_loss::holds_data;
-use barbless_domain::release::hook_journal::RetryLimit;
-use barbless_domain::release::prune_protection::PruneProtection;
-use barbless_domain::release::request::ReleaseRequest;
-use barbless_domain::release::rules::Actor;
-use barbless_domain::release::spec::ReleaseSpec;
-use barbless_domain::release::{Plan, ReleaseAction, ReleaseIdentity, conflict, history, scope};
-use barbless_domain::values::Patches;
+use barbless_lifecycle::effect::RenderedPlan;
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_lifecycle::gate::AdmittedPlan;
+use barbless_package::limits;
+use barbless_package::reason::Code;
+use barbless_package::values::Patches;
+use barbless_release::application::Intent;
+use barbless_release::release::access::ReleaseAccess;
+use barbless_release::release::cause::RevisionCause;
+use barbless_release::release::data_loss::holds_data;
+use barbless_release::release::hook_journal::RetryLimit;
+use barbless_release::release::prune_protection::PruneProtection;
+use barbless_release::release::request::ReleaseRequest;
+use barbless_release::release::rules::Actor;
+use barbless_release::release::spec::ReleaseSpec;
+use barbless_release::release::{Plan, ReleaseAction, ReleaseIdentity, conflict, history, scope};
 use jiff::Timestamp;
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
@@ -142,12 +142,12 @@ pub(crate) async fn apply(
             && (repair::is_written_by_hook(release, target)
                 || planned.plan.hooks.values().flatten().any(|it| it.target == *target));
         if *change == Change::Created && !is_intended && expected.iter().any(|it| it.target == *target) {
-            release.env.warn(barbless_domain::drift::recreated(target)).await;
+            release.env.warn(barbless_release::drift::recreated(target)).await;
         }
     }
     release.packages.set_applied(planned.computed.clone());
     if planned.has_earlier_values {
-        let _ = release.env.events.send(barbless_domain::event::Event::HookValuesPending).await;
+        let _ = release.env.events.send(barbless_lifecycle::event::Event::HookValuesPending).await;
     }
     Ok(())
 }

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::ChangeAttempt;
-use barbless_domain::application::{AttemptProgress, Intent, ReconcileMode};
-use barbless_domain::event::Event;
-use barbless_domain::release::cause::RevisionCause;
-use barbless_domain::release::hook_journal::RetryLimit;
-use barbless_domain::release::request::ReleaseRequest;
+use barbless_lifecycle::event::Event;
+use barbless_release::application::{AttemptProgress, Intent, ReconcileMode};
+use barbless_release::release::cause::RevisionCause;
+use barbless_release::release::hook_journal::RetryLimit;
+use barbless_release::release::request::ReleaseRequest;
 use tokio::sync::watch;
 
 use super::{Release, surviving_hooks};

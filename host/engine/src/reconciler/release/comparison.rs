@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::{Intent, ReconcileMode};
-use barbless_domain::event::{Event, Failure, Rendered};
-use barbless_domain::reason::Code;
-use barbless_domain::release::revision::{self, Standing};
-use barbless_domain::release::{ReleaseIdentity, ReleaseStatus};
-use barbless_domain::values::Computed;
+use barbless_lifecycle::event::{Event, Failure, Rendered};
+use barbless_package::reason::Code;
+use barbless_package::values::Computed;
+use barbless_release::application::{Intent, ReconcileMode};
+use barbless_release::release::revision::{self, Standing};
+use barbless_release::release::{ReleaseIdentity, ReleaseStatus};
 use jiff::Timestamp;
 
 use super::planning::{Planned, planned};

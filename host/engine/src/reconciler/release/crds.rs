@@ -7,15 +7,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use barbless_cluster::{Error, ReleaseError};
-use barbless_domain::application::Intent;
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::gate::{DataAtRisk, DeletionRule};
-use barbless_domain::identity::Gvk;
-use barbless_domain::limits;
-use barbless_domain::reason::Code;
-use barbless_domain::release::spec::{CrdPolicy, PlanOptions};
-use barbless_domain::release::tracking::Tracking;
-use barbless_domain::release::{PlanInput, ReleaseAction, Rendered, conflict, defined_by};
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_lifecycle::gate::{DataAtRisk, DeletionRule};
+use barbless_package::identity::Gvk;
+use barbless_package::limits;
+use barbless_package::reason::Code;
+use barbless_release::application::Intent;
+use barbless_release::release::spec::{CrdPolicy, PlanOptions};
+use barbless_release::release::tracking::Tracking;
+use barbless_release::release::{PlanInput, ReleaseAction, Rendered, conflict, defined_by};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 

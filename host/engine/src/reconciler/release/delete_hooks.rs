@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::Intent;
-use barbless_domain::event::Answer;
-use barbless_domain::grant::{self, Grant};
-use barbless_domain::release::{HelmHook, HookEvent};
-use barbless_domain::request::SKIP_DELETE_HOOKS;
+use barbless_lifecycle::event::Answer;
+use barbless_package::grant::{self, Grant};
+use barbless_package::request::SKIP_DELETE_HOOKS;
+use barbless_release::application::Intent;
+use barbless_release::release::{HelmHook, HookEvent};
 use serde_json::Value;
 
 use super::Release;

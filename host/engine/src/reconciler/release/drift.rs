@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use barbless_cluster::{InventoryCheck, Record};
-use barbless_domain::application::Intent;
-use barbless_domain::drift::{Correction, DriftReport, EditState, ObjectEdit};
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::gate::{DataAtRisk, DeletionRule};
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::claim_uids::has_lasting_claims;
-use barbless_domain::release::{Plan, ReleaseStatus};
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_lifecycle::gate::{DataAtRisk, DeletionRule};
+use barbless_package::identity::ObjectRef;
+use barbless_release::application::Intent;
+use barbless_release::drift::{Correction, DriftReport, EditState, ObjectEdit};
+use barbless_release::release::claim_uids::has_lasting_claims;
+use barbless_release::release::{Plan, ReleaseStatus};
 
 use super::planning::{Planned, planned};
 use super::{Release, executor, lasting, stored};

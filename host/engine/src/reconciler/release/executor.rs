@@ -4,14 +4,14 @@ use barbless_cluster::{
     AfterRemoval, Applied, ApplyPolicy, ChangeAttempt, Cluster, DeployError, Error, Guards, NewRevision, Record,
     ReleaseError, ReleaseOptions, ReleaseWriter, SelectivePurge,
 };
-use barbless_domain::drift::ObjectEdit;
-use barbless_domain::event::Failure;
-use barbless_domain::gate::{AdmittedPlan, AdmittedProtection, AdmittedPurge};
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::release::ReleaseIdentity;
-use barbless_domain::release::conflict::Rule;
-use barbless_domain::release::prune_protection::PruneProtection;
-use barbless_domain::values::Patches;
+use barbless_lifecycle::gate::{AdmittedPlan, AdmittedProtection, AdmittedPurge};
+use barbless_package::failure::Failure;
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_package::values::Patches;
+use barbless_release::drift::ObjectEdit;
+use barbless_release::release::ReleaseIdentity;
+use barbless_release::release::conflict::Rule;
+use barbless_release::release::prune_protection::PruneProtection;
 use serde_json::Value;
 
 /// Takes the release over from a deleted Application, if the plan has that step.

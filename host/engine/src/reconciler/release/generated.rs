@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 
 use barbless_cluster::{Record, SuspendedRelease, helm_marks};
-use barbless_domain::application::Intent;
-use barbless_domain::event::Failure;
-use barbless_domain::grant::INSTANCE_LABEL;
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::release::rotations::{BegunRotation, PendingRotations};
-use barbless_domain::release::secret_edits::is_untouched_by;
-use barbless_domain::release::{DeletePolicy, HookEvent, ReleaseIdentity, ReleaseStatus, lost_values, rendering};
-use barbless_domain::release::{HOOK_ANNOTATION, outlives_uninstall};
-use barbless_domain::request::ROTATE_SECRETS;
+use barbless_package::failure::Failure;
+use barbless_package::grant::INSTANCE_LABEL;
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::request::ROTATE_SECRETS;
+use barbless_release::application::Intent;
+use barbless_release::release::rotations::{BegunRotation, PendingRotations};
+use barbless_release::release::secret_edits::is_untouched_by;
+use barbless_release::release::{DeletePolicy, HookEvent, ReleaseIdentity, ReleaseStatus, lost_values, rendering};
+use barbless_release::release::{HOOK_ANNOTATION, outlives_uninstall};
 use barbless_template::{GeneratedValues, ReleaseState};
 use serde::Deserialize;
 use serde_json::Value;
@@ -271,7 +271,7 @@ async fn check_rotations(
             let item = key.as_ref().map_or_else(|| secret.clone(), |key| format!("{secret}/{key}"));
             let text = format!("{ROTATE_SECRETS}: '{item}' names no generated value; check the name");
             let failure =
-                barbless_domain::reason::Code::BadAnnotation.failure(&text).hint("correct or remove that item");
+                barbless_package::reason::Code::BadAnnotation.failure(&text).hint("correct or remove that item");
             if renderer.is_upgrade_requested {
                 return Err(failure);
             }
@@ -362,7 +362,7 @@ async fn lost_values(
         let is_suspect = |key: &&str| suspects_all || suspects.contains(&(target.name.clone(), (*key).to_owned()));
         // What the package may not write is refused later, and must not be read for it here.
         let is_granted =
-            barbless_domain::grant::needs::MissingPermission::of_rendered(id, &package.grant, &target, "").is_none();
+            barbless_package::grant::needs::MissingPermission::of_rendered(id, &package.grant, &target, "").is_none();
         if !is_granted || !rendering::secret_data(manifest).keys().any(is_suspect) {
             continue;
         }

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use barbless_cluster::{HookPhase, Record};
-use barbless_domain::application::FailedAttempts;
-use barbless_domain::event::Failure;
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::reason::Code;
-use barbless_domain::release::cause::RevisionCause;
-use barbless_domain::release::hook_journal::RetryLimit;
-use barbless_domain::release::hook_policy::{HelmHookPolicy, RepairKind, has_new_data, retain_hooks};
-use barbless_domain::release::repair::restore_secrets_first;
-use barbless_domain::release::request::ReleaseRequest;
-use barbless_domain::release::{HelmHook, Plan, hook_images};
+use barbless_package::failure::Failure;
+use barbless_package::identity::ObjectRef;
+use barbless_package::reason::Code;
+use barbless_release::application::FailedAttempts;
+use barbless_release::release::cause::RevisionCause;
+use barbless_release::release::hook_journal::RetryLimit;
+use barbless_release::release::hook_policy::{HelmHookPolicy, RepairKind, has_new_data, retain_hooks};
+use barbless_release::release::repair::restore_secrets_first;
+use barbless_release::release::request::ReleaseRequest;
+use barbless_release::release::{HelmHook, Plan, hook_images};
 
 use super::{Release, repair, stored};
 use crate::reconciler::gate::Proposal;

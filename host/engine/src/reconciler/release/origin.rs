@@ -1,10 +1,10 @@
 //! Finds out who has requested a revision, and announces one that nobody has.
 
 use barbless_cluster::EventType;
-use barbless_domain::application::{Intent, ReconcileMode};
-use barbless_domain::reason::Code;
-use barbless_domain::release::Plan;
-use barbless_domain::release::cause::{self, RevisionCause, RevisionOrigin};
+use barbless_package::reason::Code;
+use barbless_release::application::{Intent, ReconcileMode};
+use barbless_release::release::Plan;
+use barbless_release::release::cause::{self, RevisionCause, RevisionOrigin};
 use jiff::Timestamp;
 
 use crate::reconciler::environment::Environment;

@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_cluster::Record;
-use barbless_domain::event::Failure;
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::lost_values::{declares_claims, has_data_of, would_use};
-use barbless_domain::release::password_sources::{
+use barbless_package::failure::Failure;
+use barbless_package::identity::ObjectRef;
+use barbless_package::values::Patches;
+use barbless_release::release::lost_values::{declares_claims, has_data_of, would_use};
+use barbless_release::release::password_sources::{
     field_values, had_variable, is_redirected, literal_values, names_password, same_object,
 };
-use barbless_domain::release::rendering::secret_data;
-use barbless_domain::release::{Plan, ReleaseIdentity, ReleaseStatus};
-use barbless_domain::values::Patches;
+use barbless_release::release::rendering::secret_data;
+use barbless_release::release::{Plan, ReleaseIdentity, ReleaseStatus};
 use barbless_template::Password;
 use barbless_template::{GeneratedValues, ReleaseState};
 use serde::Deserialize as _;

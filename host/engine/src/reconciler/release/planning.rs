@@ -4,18 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::Intent;
-use barbless_domain::approval::APPROVAL_REQUIRED;
-use barbless_domain::attachment::draft::{Change, edits_of};
-use barbless_domain::event::{Answer, Failure, Released, Rendered};
-use barbless_domain::gate::{AdmittedPlan, DataAtRisk, DeletionRule, guarded_writes};
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::queue::Time;
-use barbless_domain::release::cause::RevisionCause;
-use barbless_domain::release::incomplete::IncompleteRender;
-use barbless_domain::release::scope::GuardedWrite;
-use barbless_domain::release::spec::is_create_only;
-use barbless_domain::release::{self, Plan, ReleaseIdentity, conflict, schema_fields};
+use barbless_lifecycle::event::{Answer, Failure, Released, Rendered};
+use barbless_lifecycle::gate::{AdmittedPlan, DataAtRisk, DeletionRule, guarded_writes};
+use barbless_package::attachment::draft::{Change, edits_of};
+use barbless_package::identity::ObjectRef;
+use barbless_package::queue::Time;
+use barbless_release::application::Intent;
+use barbless_release::approval::APPROVAL_REQUIRED;
+use barbless_release::release::cause::RevisionCause;
+use barbless_release::release::incomplete::IncompleteRender;
+use barbless_release::release::scope::GuardedWrite;
+use barbless_release::release::spec::is_create_only;
+use barbless_release::release::{self, Plan, ReleaseIdentity, conflict, schema_fields};
 
 use self::planner::Planner;
 use super::Release;
@@ -57,7 +57,7 @@ pub struct Planned {
     pub(crate) identity: ReleaseIdentity,
     pub(super) chart_values: ChartValues,
     /// The values that it was rendered with. Hooks may have set others since.
-    pub(super) computed: Option<barbless_domain::values::Computed>,
+    pub(super) computed: Option<barbless_package::values::Computed>,
     /// Whether those are the values of an interrupted attempt, so that another reconciliation has to follow.
     pub(super) has_earlier_values: bool,
     pub(super) incomplete: Option<IncompleteRender>,

@@ -1,13 +1,13 @@
 //! Tries a plan on the API server before its first write, and compares the result with the plan that was confirmed.
 
-use barbless_domain::application::{Intent, ReconcileMode};
-use barbless_domain::event::Failure;
-use barbless_domain::release::Plan;
-use barbless_domain::release::conflict::Rule;
-use barbless_domain::release::forecast::{self, Foreseen};
-use barbless_domain::release::prune_protection::PruneProtection;
-use barbless_domain::release::scope::ObjectChanges;
-use barbless_domain::values::Patches;
+use barbless_package::failure::Failure;
+use barbless_package::values::Patches;
+use barbless_release::application::{Intent, ReconcileMode};
+use barbless_release::release::Plan;
+use barbless_release::release::conflict::Rule;
+use barbless_release::release::forecast::{self, Foreseen};
+use barbless_release::release::prune_protection::PruneProtection;
+use barbless_release::release::scope::ObjectChanges;
 
 use super::Release;
 use crate::reconciler::environment::cluster_failure;

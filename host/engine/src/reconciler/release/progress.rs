@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::{Change, Progress, ReleaseOptions};
-use barbless_domain::event::Event;
-use barbless_domain::grant::{self, Grant, Request, Scope};
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::Readiness;
-use barbless_domain::release::tracking::Tracking;
 use barbless_health::readiness;
+use barbless_lifecycle::event::Event;
+use barbless_package::grant::{self, Grant, Request, Scope};
+use barbless_package::identity::ObjectRef;
+use barbless_release::release::Readiness;
+use barbless_release::release::tracking::Tracking;
 use serde_json::Value;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use barbless_cluster::{Error, ReleaseError, Remaining};
-use barbless_domain::application::Intent;
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::hook::Stage;
-use barbless_domain::limits::{TIMEOUT_NAMES, UNINSTALL_DEADLINE};
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_package::hook::Stage;
+use barbless_package::limits::{TIMEOUT_NAMES, UNINSTALL_DEADLINE};
+use barbless_release::application::Intent;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 

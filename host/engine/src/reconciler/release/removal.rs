@@ -3,19 +3,20 @@
 use std::sync::Arc;
 
 use barbless_cluster::{ApplyPolicy, ClaimLists, Record, ReleaseWriter, SelectivePurge};
-use barbless_domain::application::{Intent, ReconcileMode, Retention, Undertaking};
-use barbless_domain::approval::DELETION_CHECK_FAILED;
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::gate::{AdmittedPurge, DataAtRisk, DeletionRule, PlanFindings};
-use barbless_domain::grant::Grant;
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::cause::RevisionCause;
-use barbless_domain::release::kept_data::KeptData;
-use barbless_domain::release::prune_protection::PruneProtection;
-use barbless_domain::release::request::ReleaseRequest;
-use barbless_domain::release::scope;
-use barbless_domain::release::{Plan, ReleaseAction, RemovalInput, plan_removal, plan_removal_without_waiting};
-use barbless_domain::{gate as rules, limits};
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_lifecycle::gate as rules;
+use barbless_lifecycle::gate::{AdmittedPurge, DataAtRisk, DeletionRule, PlanFindings};
+use barbless_package::grant::Grant;
+use barbless_package::identity::ObjectRef;
+use barbless_package::limits;
+use barbless_release::application::{Intent, ReconcileMode, Retention, Undertaking};
+use barbless_release::approval::DELETION_CHECK_FAILED;
+use barbless_release::release::cause::RevisionCause;
+use barbless_release::release::kept_data::KeptData;
+use barbless_release::release::prune_protection::PruneProtection;
+use barbless_release::release::request::ReleaseRequest;
+use barbless_release::release::scope;
+use barbless_release::release::{Plan, ReleaseAction, RemovalInput, plan_removal, plan_removal_without_waiting};
 use tokio_util::sync::CancellationToken;
 
 use super::apply::deploy_failure;
@@ -253,7 +254,7 @@ async fn with_hooks(release: &Release, record: &Record, plan: Plan) -> Result<Pr
     let mut findings = PlanFindings::default();
     // Without the package, the release's exemptions are unknown. The hooks passed the policy when the record was written.
     if loaded.is_some() {
-        let hooks = Vec::from_iter(rules::written(&plan).map(|(target, object, _)| (target, object)));
+        let hooks = Vec::from_iter(plan.written().map(|(target, object, _)| (target, object)));
         let owned = Vec::from_iter(record.objects.iter().map(|it| (&it.target, &it.object)));
         findings.violations = policy::violations_of(&release.env, &origin.grant, &hooks, &owned).await?;
     }

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::Intent;
-use barbless_domain::event::Failure;
-use barbless_domain::release::rename::{self, Rename};
+use barbless_package::failure::Failure;
+use barbless_release::application::Intent;
+use barbless_release::release::rename::{self, Rename};
 
 use super::Release;
 use crate::reconciler::environment::cluster_failure;

@@ -7,15 +7,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::Record;
-use barbless_domain::application::{AttemptProgress, Intent, ReconcileMode};
-use barbless_domain::drift::{Correction, DriftReport, ObjectEdit};
-use barbless_domain::event::{Answer, Event, Failure};
-use barbless_domain::gate::{AdmittedPlan, AdmittedProtection, DataAtRisk, DeletionRule};
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::outage::is_outage;
-use barbless_domain::release::prune_protection::PruneProtection;
-use barbless_domain::release::repair::{has_early_hook, obstructs};
-use barbless_domain::release::{Directives, InventoryItem, Plan, ReleaseObject, ReleaseStatus, ResourcePolicy};
+use barbless_lifecycle::event::{Answer, Event, Failure};
+use barbless_lifecycle::gate::{AdmittedPlan, AdmittedProtection, DataAtRisk, DeletionRule};
+use barbless_package::error::outage::is_outage;
+use barbless_package::identity::ObjectRef;
+use barbless_release::application::{AttemptProgress, Intent, ReconcileMode};
+use barbless_release::drift::{Correction, DriftReport, ObjectEdit};
+use barbless_release::release::prune_protection::PruneProtection;
+use barbless_release::release::repair::{has_early_hook, obstructs};
+use barbless_release::release::{Directives, InventoryItem, Plan, ReleaseObject, ReleaseStatus, ResourcePolicy};
 use tokio::sync::watch;
 
 use super::planning::Planned;
@@ -320,7 +320,7 @@ async fn recreate(release: &Release, admitted: &AdmittedPlan, missing: &[ObjectR
     // In the order of the plan, which has a Namespace or a CRD before the objects that need it.
     for target in admitted.plan().objects.iter().map(|it| &it.target).filter(|it| missing.contains(it)) {
         if Box::pin(executor::recreate(&env.cluster, admitted, target)).await.map_err(cluster_failure)? {
-            env.warn(barbless_domain::drift::recreated(target)).await;
+            env.warn(barbless_release::drift::recreated(target)).await;
         }
     }
     Ok(env.cluster.missing(&env.id, missing).await.map_err(cluster_failure)?.is_empty())

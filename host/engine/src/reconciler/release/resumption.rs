@@ -1,10 +1,10 @@
 //! Finds the earlier attempt whose render the next one continues.
 
 use barbless_cluster::Record;
-use barbless_domain::application::{Intent, ReconcileMode};
-use barbless_domain::event::Failure;
-use barbless_domain::release::rendering::RenderContext;
 use barbless_health::{Readiness, readiness};
+use barbless_package::failure::Failure;
+use barbless_release::application::{Intent, ReconcileMode};
+use barbless_release::release::rendering::RenderContext;
 
 use super::stored;
 use crate::reconciler::environment::{Environment, cluster_failure};

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::{Intent, ReconcileMode, Undertaking};
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::reason::Code;
-use barbless_domain::release::ReleaseStatus;
-use barbless_domain::release::cause::RevisionCause;
-use barbless_domain::run::facts::{RevisionFailure, RevisionPlan};
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_package::reason::Code;
+use barbless_package::run::facts::{RevisionFailure, RevisionPlan};
+use barbless_release::application::{Intent, ReconcileMode, Undertaking};
+use barbless_release::release::ReleaseStatus;
+use barbless_release::release::cause::RevisionCause;
 
 use super::Release;
 use super::planning::Planned;
@@ -30,7 +30,7 @@ pub(super) fn keep_plan(release: &Release, proposal: &Proposal, history: &[Recor
     let since_deployed = history.iter().skip_while(|it| it.status != ReleaseStatus::Deployed);
     let earlier = Vec::from_iter(since_deployed.map(|it| it.objects.as_slice()));
     let revision = history.last().map_or(1, |it| it.revision.saturating_add(1));
-    let facts = RevisionPlan::new(&proposal.plan, revision, &proposal.origin.version, &earlier);
+    let facts = proposal.plan.summary(revision, &proposal.origin.version, &earlier);
     release.packages.revisions.announce(facts, Arc::clone(&proposal.plan));
     Answer::Revision(revision)
 }

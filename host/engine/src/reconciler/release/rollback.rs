@@ -4,26 +4,26 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::hold::{self, RevisionInputs};
-use barbless_domain::application::{Intent, ReconcileMode};
-use barbless_domain::catalogue::signature::is_unverified;
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::gate::{AdmittedPlan, DataAtRisk};
-use barbless_domain::reason::Code;
-use barbless_domain::release::cause::{self, RevisionCause};
-use barbless_domain::release::conflict::ApplyPurpose;
-use barbless_domain::release::hook_policy::HelmHookPolicy;
-use barbless_domain::release::request::ReleaseRequest;
-use barbless_domain::release::revision::{RestoredRevision, restored_identity, restores_inputs};
-use barbless_domain::release::revisions::{self, RollbackVerdict};
-use barbless_domain::release::secret_edits::SecretEdits;
-use barbless_domain::release::spec::PlanOptions;
-use barbless_domain::release::{
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_lifecycle::gate::{AdmittedPlan, DataAtRisk};
+use barbless_package::catalogue::signature::is_unverified;
+use barbless_package::reason::Code;
+use barbless_package::request::ROLLBACK_TO;
+use barbless_package::values::Patches;
+use barbless_release::application::hold::{self, RevisionInputs};
+use barbless_release::application::{Intent, ReconcileMode};
+use barbless_release::release::cause::{self, RevisionCause};
+use barbless_release::release::conflict::ApplyPurpose;
+use barbless_release::release::hook_policy::HelmHookPolicy;
+use barbless_release::release::request::ReleaseRequest;
+use barbless_release::release::revision::{RestoredRevision, restored_identity, restores_inputs};
+use barbless_release::release::revisions::{self, RollbackVerdict};
+use barbless_release::release::secret_edits::SecretEdits;
+use barbless_release::release::spec::PlanOptions;
+use barbless_release::release::{
     Hold, Plan, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, Rendered, conflict, data_loss, history,
     maintenance, rendering,
 };
-use barbless_domain::request::ROLLBACK_TO;
-use barbless_domain::values::Patches;
 use tokio_util::sync::CancellationToken;
 
 use super::apply::{RevisionContent, check_rbac, deploy};

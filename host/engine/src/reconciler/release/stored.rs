@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::{Record, RecordSnapshot};
-use barbless_domain::application::Intent;
-use barbless_domain::event::Failure;
-use barbless_domain::release::claim_uids::ClaimUids;
-use barbless_domain::release::claim_use::ClaimUse;
-use barbless_domain::release::revision::{self, Lineage};
-use barbless_domain::release::{ReleaseIdentity, ReleaseStatus, integers, revisions};
+use barbless_package::failure::Failure;
+use barbless_release::application::Intent;
+use barbless_release::release::claim_uids::ClaimUids;
+use barbless_release::release::claim_use::ClaimUse;
+use barbless_release::release::revision::{self, Lineage};
+use barbless_release::release::{ReleaseIdentity, ReleaseStatus, integers, revisions};
 use barbless_template::ReleaseState;
 
 use super::{Release, adoption, after_render, generated, repair};

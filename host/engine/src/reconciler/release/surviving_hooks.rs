@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::event::{Event, Failure};
-use barbless_domain::identity::ObjectRef;
+use barbless_lifecycle::event::{Event, Failure};
+use barbless_package::identity::ObjectRef;
 use tokio::sync::Mutex;
 use tokio_util::task::AbortOnDropHandle;
 

@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 
 use barbless_cluster::ClaimLists;
-use barbless_domain::application::Intent;
-use barbless_domain::event::{Answer, Event, Failure};
-use barbless_domain::reason::Code;
-use barbless_domain::release::{RemovalInput, defined_by, plan_removal};
+use barbless_lifecycle::event::{Answer, Event, Failure};
+use barbless_package::reason::Code;
+use barbless_release::application::Intent;
+use barbless_release::release::{RemovalInput, defined_by, plan_removal};
 use tokio_util::sync::CancellationToken;
 
 use super::Release;

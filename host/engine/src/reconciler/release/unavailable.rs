@@ -1,10 +1,10 @@
 //! Tells the pipeline whether a deletion has a reason to wait for a package that cannot be fetched or loaded.
 
 use barbless_cluster::Record;
-use barbless_domain::application::{Intent, ReconcileMode};
-use barbless_domain::event::{Answer, Event};
-use barbless_domain::release::uninstall_work::UninstallWork;
-use barbless_domain::release::{HookEvent, ReleaseStatus};
+use barbless_lifecycle::event::{Answer, Event};
+use barbless_release::application::{Intent, ReconcileMode};
+use barbless_release::release::uninstall_work::UninstallWork;
+use barbless_release::release::{HookEvent, ReleaseStatus};
 
 use super::terminating;
 use crate::reconciler::environment::Environment;

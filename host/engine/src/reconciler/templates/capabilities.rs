@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use barbless_cluster::{Capabilities, Cluster};
-use barbless_domain::event::Failure;
-use barbless_domain::package::Package;
-use barbless_domain::reason::Code;
+use barbless_package::failure::Failure;
+use barbless_package::package::Package;
+use barbless_package::reason::Code;
 
 use crate::reconciler::environment::cluster_failure;
 

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barbless_cluster::{Capabilities, Cluster, ListBound};
-use barbless_domain::grant::needs::MissingPermission;
-use barbless_domain::grant::{self, Grant, Request, Scope};
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::grant::needs::MissingPermission;
+use barbless_package::grant::{self, Grant, Request, Scope};
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_sandbox::share::BlockingTask;
 use barbless_template::Lookup;
 use serde_json::{Value, json};

@@ -2,11 +2,11 @@
 
 use std::time::Instant;
 
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::deckhouse::crd;
-use barbless_domain::event::Failure;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::requirement::Platform;
+use barbless_package::failure::Failure;
+use barbless_package::identity::ApplicationId;
+use barbless_package::package::deckhouse::crd;
+use barbless_package::package::requirement::Platform;
+use barbless_release::application::ApplicationInput;
 use barbless_template as template;
 use serde_json::Value;
 

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use barbless_domain::event::Failure;
-use barbless_domain::hook::{HookDeclaration, KubernetesBinding, Trigger};
-use barbless_domain::limits::{WEBHOOK_LIST_AGE, WEBHOOK_LOG_BYTES};
-use barbless_domain::reason::Code;
-use barbless_domain::run::{LogLevel, LogLine, SnapshotState};
-use barbless_domain::webhook::{Reply, Review, WebhookKind};
+use barbless_package::failure::Failure;
+use barbless_package::hook::webhook::{Reply, Review, WebhookKind};
+use barbless_package::hook::{HookDeclaration, KubernetesBinding, Trigger};
+use barbless_package::limits::{WEBHOOK_LIST_AGE, WEBHOOK_LOG_BYTES};
+use barbless_package::reason::Code;
+use barbless_package::run::{LogLevel, LogLine, SnapshotState};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, timeout_at};
 

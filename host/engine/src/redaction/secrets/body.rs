@@ -3,9 +3,9 @@
 use std::fmt;
 use std::io::Read;
 
-use barbless_domain::external::HTTP_RESPONSE_BYTES;
-use barbless_domain::json::{DocumentBudget, JsonError};
-use barbless_domain::limits::FILE_MEMORY_BYTES;
+use barbless_package::json::{DocumentBudget, JsonError};
+use barbless_package::limits::FILE_MEMORY_BYTES;
+use barbless_package::run::external::HTTP_RESPONSE_BYTES;
 use flate2::read::{GzDecoder, ZlibDecoder};
 use serde::Deserializer;
 use serde::de::{DeserializeSeed, MapAccess, SeqAccess, Visitor};

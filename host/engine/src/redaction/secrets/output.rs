@@ -8,10 +8,10 @@
 
 use std::collections::BTreeSet;
 
-use barbless_domain::external::{Exchange, Request, Response};
-use barbless_domain::hook::{HookDeclaration, Trigger};
-use barbless_domain::patch_collector::Action;
-use barbless_domain::run::{LogLine, RunEnd, RunInput, RunOutcome, SnapshotItem, SnapshotState};
+use barbless_package::hook::{HookDeclaration, Trigger};
+use barbless_package::patch_collector::Action;
+use barbless_package::run::external::{Exchange, Request, Response};
+use barbless_package::run::{LogLine, RunEnd, RunInput, RunOutcome, SnapshotItem, SnapshotState};
 use serde_json::Value;
 
 use super::{CUT, LEARNT_BYTES_MIN, LEARNT_MAX, Place, Secrets, Unescaped, forms, patterns, places};

@@ -1,6 +1,6 @@
-use barbless_domain::grant::Scope;
-use barbless_domain::identity::{ApplicationId, Gvk};
-use barbless_domain::release::{InventoryItem, PlanInput, ReleaseAction, Rendered, plan};
+use barbless_package::grant::Scope;
+use barbless_package::identity::{ApplicationId, Gvk};
+use barbless_release::release::{InventoryItem, PlanInput, ReleaseAction, Rendered, plan};
 use serde_json::{Value, json};
 
 use super::*;

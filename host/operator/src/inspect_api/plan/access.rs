@@ -7,14 +7,14 @@ use std::collections::BTreeMap;
 
 use barbless_cluster::crd::GROUP;
 use barbless_cluster::{Access, Cluster, SeenApplication, User};
-use barbless_domain::catalogue::LOCAL;
-use barbless_domain::catalogue::usage::Kind;
-use barbless_domain::identity::{ApplicationId, Gvk};
-use barbless_domain::reason::Code;
 use barbless_engine::difference::Difference;
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::review::{Change, Document, DraftRequest};
 use barbless_inspect::query::Scope;
+use barbless_package::catalogue::LOCAL;
+use barbless_package::catalogue::usage::Kind;
+use barbless_package::identity::{ApplicationId, Gvk};
+use barbless_package::reason::Code;
 use serde_json::json;
 
 use crate::admission::sources;

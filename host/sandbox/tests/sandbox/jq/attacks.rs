@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use barbless_domain::limits::JqLimits;
+use barbless_package::limits::JqLimits;
 use barbless_sandbox::JqError;
 
 use super::{apply, filter, filter_with, refusal};

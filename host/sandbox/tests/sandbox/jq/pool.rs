@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use barbless_domain::limits::{JQ_WARM_INSTANCES, JqLimits};
+use barbless_package::limits::{JQ_WARM_INSTANCES, JqLimits};
 use barbless_sandbox::{Config, JqError, Sandbox};
 
 use super::{apply, config, filter};

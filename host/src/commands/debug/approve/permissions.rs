@@ -1,16 +1,16 @@
 //! The permissions that a version requests, or the attachments of an Application, and the plan.
 
 use barbless_cluster::crd::PendingApproval;
-use barbless_domain::attachment::policy::AttachmentRequest;
-use barbless_domain::catalogue::LOCAL;
-use barbless_domain::grant::approval::ApprovalRequest;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::reason::Code;
 use barbless_engine::documents::{PermissionChanges, PermissionReview, ReviewedPlan, convert};
 use barbless_engine::format::{spelled, text_of};
 use barbless_engine::report::{Report, printable};
 use barbless_inspect::errors::refusal;
 use barbless_inspect::query::{Options, Query, Scope, View};
+use barbless_package::attachment::policy::AttachmentRequest;
+use barbless_package::catalogue::LOCAL;
+use barbless_package::grant::approval::ApprovalRequest;
+use barbless_package::identity::ApplicationId;
+use barbless_package::reason::Code;
 use serde_json::Value;
 
 use crate::commands::debug::session::Session;

@@ -8,7 +8,7 @@ use axum::extract::Request;
 use axum::http::Method;
 use axum::response::Response;
 use barbless_devcluster::{DevCluster, Effect, Fault, Gate, Scope};
-use barbless_domain::patch_collector::{Action, Operation};
+use barbless_package::patch_collector::{Action, Operation};
 use serde::Serialize;
 use serde_json::Value;
 use tokio::sync::Notify;

@@ -5,17 +5,17 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use barbless_cluster::{Cluster, Error, MODULE, MODULE_CONFIG, crd};
-use barbless_domain::blocking::blocking_failure;
-use barbless_domain::event::Event;
-use barbless_domain::identity::{ApplicationId, ObjectRef};
-use barbless_domain::leftovers::Leftovers;
-use barbless_domain::pipeline::App;
-use barbless_domain::status::Summary;
 use barbless_engine::format::text_of;
 use barbless_engine::progress::Notice;
 use barbless_engine::reconciler::{self, Handle};
 use barbless_engine::report::Report;
+use barbless_lifecycle::blocking::blocking_failure;
+use barbless_lifecycle::event::Event;
+use barbless_lifecycle::pipeline::App;
+use barbless_lifecycle::status::Summary;
 use barbless_operator::shared::Shared;
+use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_release::leftovers::Leftovers;
 use serde_json::{Value, json};
 
 use super::{MANAGER, NAMESPACE};

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use barbless_domain::leftovers::Leftovers;
 use barbless_engine::report::{Exit, Report};
+use barbless_release::leftovers::Leftovers;
 use serde_json::json;
 
 use super::Session;

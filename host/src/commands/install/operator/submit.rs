@@ -1,16 +1,16 @@
 //! Writes the approvals and the Application, so that a refused Application leaves neither.
 
 use barbless_cluster::{Cluster, crd, harmless};
-use barbless_domain::application::CommandRequest;
-use barbless_domain::attachment;
-use barbless_domain::grant::policy::USABLE_BY;
-use barbless_domain::identity::{ApplicationId, Gvk, ObjectRef};
-use barbless_domain::install::Progress;
-use barbless_domain::install::answer::status_of;
-use barbless_domain::reason::Code;
-use barbless_domain::release::{adoption, scope};
-use barbless_domain::request::{COMMAND, CONFIRMED_PLAN, RETRY, ROLLBACK_TO};
 use barbless_engine::report::Report;
+use barbless_lifecycle::install::Progress;
+use barbless_lifecycle::install::answer::status_of;
+use barbless_package::attachment;
+use barbless_package::grant::policy::USABLE_BY;
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
+use barbless_package::reason::Code;
+use barbless_package::request::{COMMAND, CONFIRMED_PLAN, RETRY, ROLLBACK_TO};
+use barbless_release::application::CommandRequest;
+use barbless_release::release::{adoption, scope};
 use serde_json::Value;
 
 use super::Submission;

@@ -6,18 +6,6 @@ use std::time::Duration;
 
 use barbless_cluster::crd::ReleaseSettings;
 use barbless_cluster::{Cluster, Record, UnownedObjects};
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::approval::APPROVE_DELETION;
-use barbless_domain::attachment::{self, AttachmentSpec};
-use barbless_domain::grant::Permission;
-use barbless_domain::grant::difference::describe;
-use barbless_domain::grant::needs::consolidate;
-use barbless_domain::grant::policy::{Need, PodSecurity, needs_of};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::limits::LimitOverrides;
-use barbless_domain::package::PackageSource;
-use barbless_domain::reason::Code;
-use barbless_domain::release::scope::PlanScope;
 use barbless_engine::bundle::{Bundles, Folder};
 use barbless_engine::documents::{RollbackPlan, ScopedReview};
 use barbless_engine::reconciler::{
@@ -27,6 +15,18 @@ use barbless_engine::reconciler::{
 use barbless_engine::redaction::secrets::Secrets;
 use barbless_engine::report::Report;
 use barbless_inspect::history::rollback_plan;
+use barbless_package::attachment::{self, AttachmentSpec};
+use barbless_package::grant::Permission;
+use barbless_package::grant::difference::describe;
+use barbless_package::grant::needs::consolidate;
+use barbless_package::grant::policy::{Need, PodSecurity, needs_of};
+use barbless_package::identity::ApplicationId;
+use barbless_package::limits::LimitOverrides;
+use barbless_package::package::PackageSource;
+use barbless_package::reason::Code;
+use barbless_release::application::ApplicationInput;
+use barbless_release::approval::APPROVE_DELETION;
+use barbless_release::release::scope::PlanScope;
 use serde_json::json;
 use tokio::sync::watch;
 

@@ -3,15 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use barbless_domain::application::CommandRequest;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::install::answer::{passes_by_itself, request_of};
-use barbless_domain::install::{ApplicationWrite, git_warning};
-use barbless_domain::reason::Code;
-use barbless_domain::release::history::KEPT_REVISIONS;
-use barbless_domain::release::scope::with_changes;
-use barbless_domain::release::scope::{PlanScope, overtaken};
-use barbless_domain::request::{COMMAND, CONFIRMED_PLAN, FORCE_CONFLICTS, ROLLBACK_TO, UNDO_UPGRADE};
 use barbless_engine::documents::{RollbackPlan, RollbackResult};
 use barbless_engine::format::spelled;
 use barbless_engine::report::{Report, printable};
@@ -19,6 +10,15 @@ use barbless_health::{Readiness, readiness};
 use barbless_inspect::errors::refusal;
 use barbless_inspect::query::{Options, Query, Scope, View};
 use barbless_inspect::status;
+use barbless_lifecycle::install::answer::{passes_by_itself, request_of};
+use barbless_lifecycle::install::{ApplicationWrite, git_warning};
+use barbless_package::identity::ApplicationId;
+use barbless_package::reason::Code;
+use barbless_package::request::{COMMAND, CONFIRMED_PLAN, FORCE_CONFLICTS, ROLLBACK_TO, UNDO_UPGRADE};
+use barbless_release::application::CommandRequest;
+use barbless_release::release::history::KEPT_REVISIONS;
+use barbless_release::release::scope::with_changes;
+use barbless_release::release::scope::{PlanScope, overtaken};
 use serde::Deserialize;
 use serde_json::Value;
 

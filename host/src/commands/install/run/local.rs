@@ -3,18 +3,18 @@
 use std::sync::Arc;
 
 use barbless_cluster::Cluster;
-use barbless_domain::event::Event;
-use barbless_domain::grant::difference::describe;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::install::outcome;
-use barbless_domain::limits::LimitOverrides;
-use barbless_domain::reason::Code;
-use barbless_domain::release::scope;
 use barbless_engine::bundle::Folder;
 use barbless_engine::documents::{ActionInput, ActionRequest};
 use barbless_engine::reconciler::{self, Handle, Instance, Role, Services, plan_action};
 use barbless_engine::report::{Exit, Report};
 use barbless_engine::run_store::RunLog;
+use barbless_lifecycle::event::Event;
+use barbless_lifecycle::install::outcome;
+use barbless_package::grant::difference::describe;
+use barbless_package::identity::ApplicationId;
+use barbless_package::limits::LimitOverrides;
+use barbless_package::reason::Code;
+use barbless_release::release::scope;
 use tokio::sync::watch;
 
 use super::{list, run, show_plan};

@@ -5,21 +5,21 @@ use std::sync::Arc;
 
 use barbless_cluster::crd::DeletionPolicy;
 use barbless_cluster::{Cluster, Record};
-use barbless_domain::application::ApplicationInput;
+use barbless_release::application::ApplicationInput;
 
-use barbless_domain::grant::difference::describe;
-use barbless_domain::limits::LimitOverrides;
-use barbless_domain::reason::Code;
-use barbless_domain::release::data_loss::{holds_data, may_own_claims};
-use barbless_domain::release::kept_data::is_volume;
-use barbless_domain::release::scope::{InputDigests, PlanScope, ReleaseOwner};
-use barbless_domain::release::uninstall_work::UninstallWork;
 use barbless_engine::bundle::{Bundles, Folder};
 use barbless_engine::documents::ScopedReview;
 use barbless_engine::reconciler::{Grants, Instance, Role, Services, plan_uninstall};
 use barbless_engine::report::{Report, printable};
 use barbless_engine::review::{Change, ObjectPart, Review};
 use barbless_inspect::query::{Options, Query, View};
+use barbless_package::grant::difference::describe;
+use barbless_package::limits::LimitOverrides;
+use barbless_package::reason::Code;
+use barbless_release::release::data_loss::{holds_data, may_own_claims};
+use barbless_release::release::kept_data::is_volume;
+use barbless_release::release::scope::{InputDigests, PlanScope, ReleaseOwner};
+use barbless_release::release::uninstall_work::UninstallWork;
 
 use tokio::sync::watch;
 

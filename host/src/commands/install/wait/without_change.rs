@@ -1,18 +1,18 @@
 //! The answer for a module, or of an operator of 0.1.3 or earlier. Neither has `status.change`.
 
-use barbless_domain::application::AnnotationRequests;
-use barbless_domain::install::Progress;
-use barbless_domain::install::answer::{CommandAnswer, is_deletion_approved};
-use barbless_domain::install::rollback_status::reports_rollback;
-use barbless_domain::reason::Code;
-use barbless_domain::release::ReleaseStatus;
-use barbless_domain::request::{ROLLBACK_TO, UPGRADE};
 use barbless_engine::documents::{Status, convert};
 use barbless_engine::format::text_of;
 use barbless_engine::report::{Exit, Report};
 use barbless_inspect::leader::NO_SUCH_HOOK;
 use barbless_inspect::query::Scope;
 use barbless_inspect::status;
+use barbless_lifecycle::install::Progress;
+use barbless_lifecycle::install::answer::{CommandAnswer, is_deletion_approved};
+use barbless_lifecycle::install::rollback_status::reports_rollback;
+use barbless_package::reason::Code;
+use barbless_package::request::{ROLLBACK_TO, UPGRADE};
+use barbless_release::application::AnnotationRequests;
+use barbless_release::release::ReleaseStatus;
 use serde_json::Value;
 
 use super::Submitted;

@@ -1,7 +1,7 @@
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::release::HookEvent;
 use barbless_engine::report::Exit;
 use barbless_engine::review::{HookLater, Revision, SerializedReview, Summary};
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_release::release::HookEvent;
 use serde_json::json;
 
 use super::*;

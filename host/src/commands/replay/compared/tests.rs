@@ -1,9 +1,9 @@
 use std::sync::Arc;
 
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::patch_collector::{Action, Propagation};
-use barbless_domain::run::Instance;
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::patch_collector::{Action, Propagation};
+use barbless_package::run::Instance;
 
 use super::*;
 

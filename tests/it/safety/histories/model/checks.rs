@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use axum::http::Method;
-use barbless_domain::approval::APPROVE_DELETION;
+use barbless_release::approval::APPROVE_DELETION;
 use serde_json::Value;
 use tokio::time::Instant;
 

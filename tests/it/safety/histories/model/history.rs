@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use barbless_cluster::Cluster;
 use barbless_devcluster::{Effect, Fault, Scope};
-use barbless_domain::approval::{APPROVE_DELETION, requested_id};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::request::{RETRY, ROLLBACK_TO, ROTATE_SECRETS, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES};
+use barbless_package::identity::ApplicationId;
+use barbless_package::request::{RETRY, ROLLBACK_TO, ROTATE_SECRETS, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES};
+use barbless_release::approval::{APPROVE_DELETION, requested_id};
 use barbless_sandbox::Sandbox;
 use base64::prelude::*;
 use fastrand::Rng;

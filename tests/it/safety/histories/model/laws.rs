@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Mutex;
 
-use barbless_domain::release::hook_policy::HelmHookMode;
+use barbless_release::release::hook_policy::HelmHookMode;
 
 use self::package::Flavor;
 use self::player::{Outcome, Player};

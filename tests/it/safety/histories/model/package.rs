@@ -2,8 +2,8 @@
 
 use barbless_catalog::image::Image;
 use barbless_catalog::layout::Layout;
-use barbless_domain::catalogue::VersionId;
-use barbless_domain::package::PackageSource;
+use barbless_package::catalogue::VersionId;
+use barbless_package::package::PackageSource;
 use base64::prelude::*;
 use serde_json::{Value, json};
 

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use crate::support::plan::{PlanRequest, foresee_review};
-use barbless_domain::approval::{APPROVAL_REQUIRED, APPROVE_DELETION};
-use barbless_domain::configuration::Configuration;
-use barbless_domain::event::Failure;
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::package::PackageSource;
-use barbless_domain::request::{ROLLBACK_TO, TAKE_OVER};
 use barbless_engine::bundle::Bundles;
 use barbless_engine::reconciler::Grants;
 use barbless_engine::report::Report;
 use barbless_engine::review::{Change, Review};
+use barbless_package::configuration::Configuration;
+use barbless_package::failure::Failure;
+use barbless_package::identity::ApplicationId;
+use barbless_package::package::PackageSource;
+use barbless_package::request::{ROLLBACK_TO, TAKE_OVER};
+use barbless_release::approval::{APPROVAL_REQUIRED, APPROVE_DELETION};
 use barbless_sandbox::Sandbox;
 use futures::future::BoxFuture;
 use serde_json::{Value, json};

@@ -1,8 +1,8 @@
 //! Checks the revisions that a step has added.
 
 use barbless_cluster::{Cluster, Record};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::release::ReleaseStatus;
+use barbless_package::identity::ApplicationId;
+use barbless_release::release::ReleaseStatus;
 
 use super::cluster::{ModelCluster, Snapshot};
 use super::runner::Violation;

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use barbless_cluster::{Cluster, SeenApplication};
-use barbless_domain::configuration::Configuration;
-use barbless_domain::grant::approval::ApprovalRequest;
-use barbless_domain::install::outcome;
-use barbless_domain::requirement::Platform;
 use barbless_engine::reconciler::{ApprovalSource, DeletionApproval, InstallRole, Role};
 use barbless_engine::reconciler::{Grants, Instance, Services};
+use barbless_lifecycle::install::outcome;
+use barbless_package::configuration::Configuration;
+use barbless_package::grant::approval::ApprovalRequest;
+use barbless_package::package::requirement::Platform;
 use barbless_sandbox::Sandbox;
 use serde_json::json;
 
@@ -42,7 +42,7 @@ pub(super) async fn install(cluster: &ModelCluster, sandbox: Sandbox) {
     let instance = Instance::launch(role, seen.id.clone(), Arc::new(Version(1)), Grants::Configured(trust));
     let services = Services::temporary(client, sandbox, "barbless", facts);
     let handle = barbless_engine::reconciler::start(services, instance);
-    handle.send(barbless_domain::event::Event::Input(Box::new(seen.input()))).await;
+    handle.send(barbless_lifecycle::event::Event::Input(Box::new(seen.input()))).await;
     let app = handle.wait_for(|app| outcome(app).is_some()).await.unwrap();
     assert_eq!(outcome(&app), Some(Ok(())));
     handle.stop();

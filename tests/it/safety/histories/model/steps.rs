@@ -1,7 +1,7 @@
 //! What users and administrators do, and how the next step is drawn.
 
-use barbless_domain::approval::{APPROVAL_REQUIRED, requested_id};
-use barbless_domain::request::{ROLLBACK_TO, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES};
+use barbless_package::request::{ROLLBACK_TO, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES};
+use barbless_release::approval::{APPROVAL_REQUIRED, requested_id};
 use fastrand::Rng;
 
 use super::checks::{GrantRule, Model};

@@ -1,12 +1,12 @@
 //! The steps of controllers in a dry run. A failure for an object is only a note, because it would not stop the change either.
 
-use barbless_domain::application::Intent;
-use barbless_domain::controller::{FinalizerChange, FinalizerWork, ObjectRun, ObjectState};
-use barbless_domain::effect::Work;
-use barbless_domain::event::{Answer, Event, Failure};
-use barbless_domain::hook::Trigger;
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::patch_collector::OperationResult;
+use barbless_lifecycle::effect::Work;
+use barbless_lifecycle::event::{Answer, Event, Failure};
+use barbless_package::hook::Trigger;
+use barbless_package::hook::controller::{FinalizerChange, FinalizerWork, ObjectRun, ObjectState};
+use barbless_package::identity::ObjectRef;
+use barbless_package::patch_collector::OperationResult;
+use barbless_release::application::Intent;
 
 use super::{DryRunPerformer, Goal};
 use crate::reconciler::hooks::preview::{self, DryRunHook};
@@ -61,7 +61,7 @@ impl DryRunPerformer {
     }
 
     pub(super) fn predict_finalizers(&mut self, work: FinalizerWork) -> Answer {
-        let answer = work.success();
+        let answer = Answer::of_finalizers(&work);
         match work {
             FinalizerWork::Record(_) | FinalizerWork::Remove(_) => {}
             FinalizerWork::Add(change) => self.predict_addition(change),

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use barbless_cluster::{PredictedWrites, Record};
-use barbless_domain::application::{ApplicationInput, Intent};
-use barbless_domain::effect::Work;
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::pipeline::App;
-use barbless_domain::reason::Code;
-use barbless_domain::release::scope::GuardedWrite;
-use barbless_domain::values::Computed;
+use barbless_lifecycle::effect::Work;
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_lifecycle::pipeline::App;
+use barbless_package::reason::Code;
+use barbless_package::values::Computed;
+use barbless_release::application::{ApplicationInput, Intent};
+use barbless_release::release::scope::GuardedWrite;
 
 use super::{DryRun, DryRunLoop, DryRunPerformer, Goal, has_revision_hooks, late_hooks};
 use crate::reconciler::environment::Environment;

@@ -1,15 +1,15 @@
 //! Previews the hooks that run after an apply.
 
 use barbless_cluster::{PredictedWrites, Record, ReplacedPredictions};
-use barbless_domain::application::Intent;
-use barbless_domain::event::Failure;
-use barbless_domain::gate::DeletionRule;
-use barbless_domain::hook::{Stage, Trigger};
-use barbless_domain::reason::Code;
-use barbless_domain::release::prune_protection::PruneProtection;
-use barbless_domain::release::scope::GuardedWrite;
-use barbless_domain::run::PreviewMemory;
-use barbless_domain::run::facts::RevisionFailure;
+use barbless_lifecycle::gate::DeletionRule;
+use barbless_package::failure::Failure;
+use barbless_package::hook::{Stage, Trigger};
+use barbless_package::reason::Code;
+use barbless_package::run::PreviewMemory;
+use barbless_package::run::facts::RevisionFailure;
+use barbless_release::application::Intent;
+use barbless_release::release::prune_protection::PruneProtection;
+use barbless_release::release::scope::GuardedWrite;
 
 use super::{DryRun, hooks_at};
 use crate::reconciler::control::Parts;

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use barbless_domain::action::{self, ActionCall, ActionState};
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::event::{Event, Failure};
-use barbless_domain::pipeline::App;
-use barbless_domain::reason::Code;
-use barbless_domain::release::scope::ReleaseOwner;
+use barbless_lifecycle::event::{Event, Failure};
+use barbless_lifecycle::pipeline::App;
+use barbless_package::hook::action::{self, ActionCall, ActionState};
+use barbless_package::reason::Code;
+use barbless_release::application::ApplicationInput;
+use barbless_release::release::scope::ReleaseOwner;
 
 use super::PlanSubject;
 use super::recorded::RecordedPlan;

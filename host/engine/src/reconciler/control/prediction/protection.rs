@@ -1,8 +1,8 @@
 //! Shows the annotations against Argo CD's pruning that the dry run of an apply does not.
 
 use barbless_cluster::{Cluster, Error, Foreseen};
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::prune_protection::{PruneProtection, claim_labels};
+use barbless_package::identity::ObjectRef;
+use barbless_release::release::prune_protection::{PruneProtection, claim_labels};
 
 use crate::reconciler::release::planning::Planned;
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use barbless_cluster::{Foreseen, Record};
-use barbless_domain::identity::ApplicationId;
-use barbless_domain::release::Plan;
-use barbless_domain::release::scope::{InputDigests, PlanScope, ReleaseOwner};
+use barbless_package::identity::ApplicationId;
+use barbless_release::release::Plan;
+use barbless_release::release::scope::{InputDigests, PlanScope, ReleaseOwner};
 
 use super::PlanSubject;
 use super::writer::Writer;

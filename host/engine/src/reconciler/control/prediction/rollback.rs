@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use barbless_cluster::Record;
-use barbless_domain::application::{ApplicationInput, Intent, ReconcileMode};
-use barbless_domain::approval::PendingDeletion;
-use barbless_domain::event::Failure;
-use barbless_domain::grant::{Permission, needs};
-use barbless_domain::pipeline::App;
-use barbless_domain::release::Plan;
-use barbless_domain::release::request::ReleaseRequest;
-use barbless_domain::release::scope::ObjectChanges;
-use barbless_domain::release::scope::ReleaseOwner;
+use barbless_lifecycle::pipeline::App;
+use barbless_package::failure::Failure;
+use barbless_package::grant::{Permission, needs};
+use barbless_release::application::{ApplicationInput, Intent, ReconcileMode};
+use barbless_release::approval::PendingDeletion;
+use barbless_release::release::Plan;
+use barbless_release::release::request::ReleaseRequest;
+use barbless_release::release::scope::ObjectChanges;
+use barbless_release::release::scope::ReleaseOwner;
 
 use super::PlanSubject;
 use super::recorded::RecordedPlan;

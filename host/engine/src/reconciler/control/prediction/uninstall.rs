@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use barbless_cluster::crd::DeletionPolicy;
-use barbless_domain::application::ApplicationInput;
-use barbless_domain::catalogue::LOCAL;
-use barbless_domain::event::Failure;
-use barbless_domain::reason::Code;
-use barbless_domain::release::scope::ReleaseOwner;
+use barbless_package::catalogue::LOCAL;
+use barbless_package::failure::Failure;
+use barbless_package::reason::Code;
+use barbless_release::application::ApplicationInput;
+use barbless_release::release::scope::ReleaseOwner;
 
 use super::PlanSubject;
 use super::recorded::RecordedPlan;

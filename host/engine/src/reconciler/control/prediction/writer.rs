@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use barbless_cluster::{Foreseen, PlannedChange, Record, Role};
-use barbless_domain::event::Failure;
-use barbless_domain::patch_collector::{Operation, OperationResult, Subresource};
-use barbless_domain::release::conflict::Settlement;
-use barbless_domain::release::forecast;
-use barbless_domain::release::prune_protection::{PruneProtection, claim_labels};
-use barbless_domain::release::scope::InputDigests;
-use barbless_domain::release::volumes::is_stateful_set;
-use barbless_domain::release::{digest, upgrade_needed};
+use barbless_package::failure::Failure;
+use barbless_package::patch_collector::{Operation, OperationResult, Subresource};
+use barbless_release::release::conflict::Settlement;
+use barbless_release::release::forecast;
+use barbless_release::release::prune_protection::{PruneProtection, claim_labels};
+use barbless_release::release::scope::InputDigests;
+use barbless_release::release::volumes::is_stateful_set;
+use barbless_release::release::{digest, upgrade_needed};
 use serde_json::{Value, json};
 
 use super::PlanSubject;

@@ -1,8 +1,8 @@
 //! Checks the requests of an attachment that leave its namespace against its entry of `attachmentGrants`.
 
-use barbless_domain::external::http::{Destination, HttpGrant, HttpTransport};
-use barbless_domain::grant::{self, Grant, Request, Scope};
-use barbless_domain::identity::Gvk;
+use barbless_package::grant::{self, Grant, Request, Scope};
+use barbless_package::identity::Gvk;
+use barbless_package::run::external::http::{Destination, HttpGrant, HttpTransport};
 
 use crate::reconciler::package::attachments::AttachedAs;
 

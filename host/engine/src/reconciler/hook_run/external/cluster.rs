@@ -1,9 +1,9 @@
 //! Answers the requests of hooks from a cluster.
 
 use barbless_cluster::{Cluster, Error, ListBound};
-use barbless_domain::external::{Collection, Kind, Request, Response};
-use barbless_domain::grant::Scope;
-use barbless_domain::identity::{Gvk, ObjectRef};
+use barbless_package::grant::Scope;
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::run::external::{Collection, Kind, Request, Response};
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ReadError {

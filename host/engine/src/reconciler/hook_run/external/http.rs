@@ -4,8 +4,8 @@ use std::error::Error;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use barbless_domain::external::http::{Destination, HttpGrant, HttpTransport};
-use barbless_domain::external::{HTTP_RESPONSE_BYTES, HttpRequest, HttpResponse, Response};
+use barbless_package::run::external::http::{Destination, HttpGrant, HttpTransport};
+use barbless_package::run::external::{HTTP_RESPONSE_BYTES, HttpRequest, HttpResponse, Response};
 use reqwest::header::{ACCEPT, HeaderValue, USER_AGENT};
 use reqwest::{Certificate, Client, Method, Url, redirect};
 use rustls::CertificateError;

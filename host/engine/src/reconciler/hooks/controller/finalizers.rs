@@ -1,14 +1,14 @@
 //! Performs the work on the finalizers of controllers.
 
 use barbless_cluster::{FinalizerWriter, Swept};
-use barbless_domain::application::Intent;
-use barbless_domain::controller::{FinalizerChange, FinalizerWork, ObjectKey, Sweep};
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::patch_collector::{Action, Operation};
-use barbless_domain::pipeline::NOT_SYNCHRONISED;
-use barbless_domain::reason::Code;
-use barbless_domain::request::SKIP_DELETE_HOOKS;
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_lifecycle::pipeline::NOT_SYNCHRONISED;
+use barbless_package::hook::controller::{FinalizerChange, FinalizerWork, ObjectKey, Sweep};
+use barbless_package::identity::ObjectRef;
+use barbless_package::patch_collector::{Action, Operation};
+use barbless_package::reason::Code;
+use barbless_package::request::SKIP_DELETE_HOOKS;
+use barbless_release::application::Intent;
 use serde_json::json;
 
 use crate::reconciler::environment::{Environment, cluster_failure};
@@ -31,7 +31,7 @@ pub(crate) async fn perform(runner: &HookRunner, intent: &Intent, work: Finalize
         }
         FinalizerWork::Sweep(sweeps) => Box::pin(sweep_all(runner, intent, sweeps)).await?,
     }
-    Ok(work.success())
+    Ok(Answer::of_finalizers(&work))
 }
 
 fn in_context(context: &str, failure: Failure) -> Failure {

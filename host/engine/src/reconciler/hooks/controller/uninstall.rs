@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use barbless_domain::application::Intent;
-use barbless_domain::controller::{ControllerBinding, FinalizerChange, ObjectRun, ObjectState};
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::hook::HookDeclaration;
-use barbless_domain::reason::Code;
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_package::hook::HookDeclaration;
+use barbless_package::hook::controller::{ControllerBinding, FinalizerChange, ObjectRun, ObjectState};
+use barbless_package::reason::Code;
+use barbless_release::application::Intent;
 
 use super::finalizers::{leave_if_skipped, names, remove};
 use crate::reconciler::bindings::listing;

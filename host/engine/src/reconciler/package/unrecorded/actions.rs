@@ -1,6 +1,6 @@
 //! The requests for actions in the Secret. They share it with the values, so that one write stores all that a run has done.
 
-use barbless_domain::action::{ActionProgress, StoredAction};
+use barbless_package::hook::action::{ActionProgress, StoredAction};
 
 use crate::reconciler::package::Packages;
 

@@ -3,10 +3,10 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use barbless_domain::effect::Cause;
-use barbless_domain::identity::{Gvk, ObjectRef};
-use barbless_domain::limits::SETTLING;
-use barbless_domain::patch_collector::{Action, Propagation};
+use barbless_lifecycle::effect::Cause;
+use barbless_package::identity::{Gvk, ObjectRef};
+use barbless_package::limits::SETTLING;
+use barbless_package::patch_collector::{Action, Propagation};
 use tokio::time::Instant;
 
 use super::*;
@@ -144,7 +144,7 @@ async fn what_was_all_done_is_not_interrupted_and_a_refusal_stands() {
 
 #[tokio::test(start_paused = true)]
 async fn a_listed_hook_continues_after_a_failure_except_with_that_object_and_with_deletions() {
-    let source = barbless_domain::package::PackageSource::new().with("package.yaml", "continueAfterFailure: [copy-*]");
+    let source = barbless_package::package::PackageSource::new().with("package.yaml", "continueAfterFailure: [copy-*]");
     let mut all = operations(&["refused", "other", "refused", "deleted"]);
     all[..3].iter_mut().for_each(|it| it.action = Action::MergePatch { patch: serde_json::json!({}) });
     for (hook, second) in [("copy-secret", "done"), ("another", "skipped")] {

@@ -5,27 +5,27 @@ use std::mem::take;
 use std::sync::Arc;
 
 use barbless_cluster::{InventoryCheck, Record};
-use barbless_domain::application::{Intent, ReconcileMode};
-use barbless_domain::attachment::draft::with_edits;
-use barbless_domain::event::{Failure, Released};
-use barbless_domain::gate::RenderInputs;
-use barbless_domain::hook::Stage;
-use barbless_domain::queue::Time;
-use barbless_domain::release::adoption::pin_annotations;
-use barbless_domain::release::cause::{self, Due, NextRevision, RenderBasis, RevisionCause};
-use barbless_domain::release::hook_policy::HelmHookPolicy;
-use barbless_domain::release::incomplete::IncompleteRender;
-use barbless_domain::release::request::ReleaseRequest;
-use barbless_domain::release::revision::{self, Lineage, RecordedInput, RenderResult, RevisionSource};
-use barbless_domain::release::revisions::ComparedRender;
-use barbless_domain::release::rules::Actor;
-use barbless_domain::release::spec::PlanOptions;
-use barbless_domain::release::uninstall_work::UninstallWork;
-use barbless_domain::release::{
+use barbless_lifecycle::event::{Failure, Released};
+use barbless_lifecycle::gate::RenderInputs;
+use barbless_package::attachment::draft::with_edits;
+use barbless_package::hook::Stage;
+use barbless_package::queue::Time;
+use barbless_package::values::{Computed, orphan_kinds};
+use barbless_release::application::{Intent, ReconcileMode};
+use barbless_release::release::adoption::pin_annotations;
+use barbless_release::release::cause::{self, Due, NextRevision, RenderBasis, RevisionCause};
+use barbless_release::release::hook_policy::HelmHookPolicy;
+use barbless_release::release::incomplete::IncompleteRender;
+use barbless_release::release::request::ReleaseRequest;
+use barbless_release::release::revision::{self, Lineage, RecordedInput, RenderResult, RevisionSource};
+use barbless_release::release::revisions::ComparedRender;
+use barbless_release::release::rules::Actor;
+use barbless_release::release::spec::PlanOptions;
+use barbless_release::release::uninstall_work::UninstallWork;
+use barbless_release::release::{
     self, InventoryItem, Plan, PlanInput, ReleaseAction, ReleaseIdentity, ReleaseStatus, data_loss, history,
     maintenance, revisions,
 };
-use barbless_domain::values::{Computed, orphan_kinds};
 use barbless_template::ReleaseState;
 use serde_json::json;
 

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_cluster::{ClaimLists, Cluster, Error, SuspendedRelease};
-use barbless_domain::application::Intent;
-use barbless_domain::gate::AdmittedPurge;
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::kept_data::{DataPolicy, KeptData, is_volume};
-use barbless_domain::release::{InventoryItem, Plan, RemovalInput, plan_removal};
+use barbless_lifecycle::gate::AdmittedPurge;
+use barbless_package::identity::ObjectRef;
+use barbless_release::application::Intent;
+use barbless_release::release::kept_data::{DataPolicy, KeptData, is_volume};
+use barbless_release::release::{InventoryItem, Plan, RemovalInput, plan_removal};
 
 use crate::reconciler::environment::Environment;
 use crate::reconciler::gate;

@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_cluster::{ApplyPolicy, ClaimLists, Error, Foreseen, PlannedChange, Record, Role};
-use barbless_domain::application::{Intent, ReconcileMode};
-use barbless_domain::event::Failure;
-use barbless_domain::gate::{DataAtRisk, PlanFindings, guarded_writes};
-use barbless_domain::hook::Trigger;
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::reason::Code;
-use barbless_domain::release::Plan;
-use barbless_domain::release::data_loss::holds_data;
-use barbless_domain::release::scope::GuardedWrite;
+use barbless_lifecycle::gate::{DataAtRisk, PlanFindings, guarded_writes};
+use barbless_package::failure::Failure;
+use barbless_package::hook::Trigger;
+use barbless_package::identity::ObjectRef;
+use barbless_package::reason::Code;
+use barbless_release::application::{Intent, ReconcileMode};
+use barbless_release::release::Plan;
+use barbless_release::release::data_loss::holds_data;
+use barbless_release::release::scope::GuardedWrite;
 
 use super::data::{SparedOrphans, plan_after_suspension, plan_deletion};
 use super::{admitted_purge, removal_plan};

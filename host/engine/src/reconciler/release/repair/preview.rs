@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use barbless_cluster::{Foreseen, Record};
-use barbless_domain::event::Failure;
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::release::Plan;
-use barbless_domain::release::repair::{has_early_hook, obstructs};
+use barbless_package::failure::Failure;
+use barbless_package::identity::ObjectRef;
+use barbless_release::release::Plan;
+use barbless_release::release::repair::{has_early_hook, obstructs};
 
 use super::RepairSource;
 use crate::reconciler::environment::Environment;

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use barbless_cluster::{Cluster, Record};
-use barbless_domain::event::{Answer, Failure};
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::reason::Code;
-use barbless_domain::release::hook_journal::ObjectStage;
-use barbless_domain::release::retired::{Contents, LaterRevision, Rollback};
-use barbless_domain::release::{HookEvent, Plan, ReleaseStatus};
+use barbless_lifecycle::event::{Answer, Failure};
+use barbless_package::identity::ObjectRef;
+use barbless_package::reason::Code;
+use barbless_release::release::hook_journal::ObjectStage;
+use barbless_release::release::retired::{Contents, LaterRevision, Rollback};
+use barbless_release::release::{HookEvent, Plan, ReleaseStatus};
 use serde_json::{Map, Value};
 
 use super::inherited_identity;

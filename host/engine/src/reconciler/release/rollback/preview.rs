@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use barbless_cluster::{ApplyPolicy, ClaimLists, Foreseen, Record};
-use barbless_domain::application::{Intent, ReconcileMode};
-use barbless_domain::approval::{PendingDeletion, PendingSubject};
-use barbless_domain::event::Answer;
-use barbless_domain::gate::{DataAtRisk, DeletionRule, guarded_writes};
-use barbless_domain::release::prune_protection::PruneProtection;
-use barbless_domain::release::scope::{GuardedWrite, live_secret_changes};
-use barbless_domain::release::{Plan, history};
+use barbless_lifecycle::event::Answer;
+use barbless_lifecycle::gate::{DataAtRisk, DeletionRule, guarded_writes};
+use barbless_release::application::{Intent, ReconcileMode};
+use barbless_release::approval::{PendingDeletion, PendingSubject};
+use barbless_release::release::prune_protection::PruneProtection;
+use barbless_release::release::scope::{GuardedWrite, live_secret_changes};
+use barbless_release::release::{Plan, history};
 use tokio_util::sync::CancellationToken;
 
 use super::{PreparedRollback, apply_purpose, is_needed, prepare_rollback};

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use barbless_cluster::crd;
-use barbless_domain::application::Intent;
-use barbless_domain::event::Failure;
-use barbless_domain::identity::ObjectRef;
-use barbless_domain::install::rollback_status::{follows_spec, lacks_result};
-use barbless_domain::reason::Code;
+use barbless_lifecycle::install::rollback_status::{follows_spec, lacks_result};
+use barbless_package::failure::Failure;
+use barbless_package::identity::ObjectRef;
+use barbless_package::reason::Code;
+use barbless_release::application::Intent;
 
 use tokio::time::Instant;
 

@@ -1,8 +1,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use barbless_domain::hook::{Binding, Change, KubernetesBinding, Projection, Stage, WatchEventType};
-use barbless_domain::run::{Instance, LogLevel, LogLine, RunEnd, Snapshot, Usage};
+use barbless_package::hook::{Binding, Change, KubernetesBinding, Projection, Stage, WatchEventType};
+use barbless_package::run::{Instance, LogLevel, LogLine, RunEnd, Snapshot, Usage};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::json;

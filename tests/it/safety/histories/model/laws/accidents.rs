@@ -1,6 +1,6 @@
 //! Plays each accident by itself, with the Jobs that it may start.
 
-use barbless_domain::release::hook_policy::HelmHookMode;
+use barbless_release::release::hook_policy::HelmHookMode;
 
 use super::super::runner::{Log, in_parallel};
 use super::package::{self, Flavor};

@@ -1,6 +1,6 @@
 //! A database with a migration Job, as a plain chart and as a package with hooks.
 
-use barbless_domain::package::PackageSource;
+use barbless_package::package::PackageSource;
 use serde_json::json;
 
 use super::super::package::version_name;

@@ -3,10 +3,10 @@
 use std::path::Path;
 use std::time::Duration;
 
-use barbless_domain::application::{CommandRequest, RollbackOnFailure};
-use barbless_domain::grant;
-use barbless_domain::release::hook_policy::HelmHookMode;
-use barbless_domain::request::{AWAIT_PACKAGE, COMMAND, ROLLBACK_TO, UPGRADE};
+use barbless_package::grant;
+use barbless_package::request::{AWAIT_PACKAGE, COMMAND, ROLLBACK_TO, UPGRADE};
+use barbless_release::application::{CommandRequest, RollbackOnFailure};
+use barbless_release::release::hook_policy::HelmHookMode;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;

@@ -1,7 +1,7 @@
 //! The steps of a history. They are drawn before it is played, so that it can be played twice.
 
 use barbless_devcluster::{Effect, Fault, Scope};
-use barbless_domain::release::hook_policy::HelmHookMode;
+use barbless_release::release::hook_policy::HelmHookMode;
 use fastrand::Rng;
 
 use super::package::{BROKEN_VERSION, BROKEN_WORD, Flavor};

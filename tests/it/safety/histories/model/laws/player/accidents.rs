@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use barbless_domain::request::{FIELD_CONFLICTS, RETRY, ROLLBACK_TO, ROTATE_SECRETS};
+use barbless_package::request::{FIELD_CONFLICTS, RETRY, ROLLBACK_TO, ROTATE_SECRETS};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! Plays the accidents that could delete objects although nobody has decided that, and those of an uninstall.
 
-use barbless_domain::request::SKIP_HOOKS;
+use barbless_package::request::SKIP_HOOKS;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use barbless_domain::request::ROTATE_SECRETS;
+use barbless_package::request::ROTATE_SECRETS;
 
 use super::super::super::runner::Violation;
 use super::super::UNASKED;

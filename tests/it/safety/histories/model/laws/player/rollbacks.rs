@@ -1,6 +1,6 @@
 //! Plays the accidents in which a rollback meets an edited password, a rotation that is not done, or a failing migration.
 
-use barbless_domain::request::{FIELD_CONFLICTS, ROLLBACK_TO, ROTATE_SECRETS};
+use barbless_package::request::{FIELD_CONFLICTS, ROLLBACK_TO, ROTATE_SECRETS};
 use serde_json::json;
 use tokio::time::sleep;
 

@@ -1,6 +1,6 @@
 //! Plays the accidents after which a release could go on with an empty volume.
 
-use barbless_domain::approval::APPROVE_DELETION;
+use barbless_release::approval::APPROVE_DELETION;
 use serde_json::json;
 use tokio::time::sleep;
 

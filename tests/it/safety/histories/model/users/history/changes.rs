@@ -1,7 +1,7 @@
 //! The steps of the release's own users that are more than one change of the spec.
 
-use barbless_domain::install::Progress;
-use barbless_domain::request::{RETRY, TAKE_OVER};
+use barbless_lifecycle::install::Progress;
+use barbless_package::request::{RETRY, TAKE_OVER};
 use serde_json::{Value, json};
 
 use super::super::super::cluster::{Snapshot, collection};

@@ -3,8 +3,8 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use barbless_domain::install::rollback_status::reports_rollback;
-use barbless_domain::request::ROLLBACK_TO;
+use barbless_lifecycle::install::rollback_status::reports_rollback;
+use barbless_package::request::ROLLBACK_TO;
 use serde_json::{Value, json};
 
 use super::super::super::cluster::Snapshot;

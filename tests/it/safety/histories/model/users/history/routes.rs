@@ -1,6 +1,6 @@
 //! The ways in which a change reaches the cluster.
 
-use barbless_domain::install::Progress;
+use barbless_lifecycle::install::Progress;
 
 use super::super::super::cluster::Snapshot;
 use super::super::super::runner::{Violation, is_selected};
