@@ -115,7 +115,7 @@ pub(crate) fn build_rust(package: &Path, options: &Options) -> Result<Vec<Built>
 ///
 /// # Errors
 /// As [`build_package`].
-pub fn build_crates(dir: &Path, options: &Options) -> Result<Vec<Built>, BuildError> {
+pub(crate) fn build_crates(dir: &Path, options: &Options) -> Result<Vec<Built>, BuildError> {
     let mut built = Vec::new();
     for dir_of_crate in crates_in(dir)? {
         let (name, _) = manifest::read(&dir_of_crate.join("Cargo.toml"))?;
@@ -173,14 +173,6 @@ fn lock(target_dir: &Path) -> Option<std::fs::File> {
     cargo::create_target_dir(target_dir).ok()?;
     let file = std::fs::File::create(target_dir.join(".barbless-lock")).ok()?;
     file.lock().ok().map(|()| file)
-}
-
-/// The toolchain that a build in this folder would use.
-///
-/// # Errors
-/// If there is none.
-pub fn find_toolchain(dir: &Path, options: &Options) -> Result<Toolchain, BuildError> {
-    toolchain::find(dir, &search_path(options))
 }
 
 /// The folders with a manifest, sorted.

@@ -368,7 +368,7 @@ pub struct Render {
 impl Render {
     /// Whether a flag is given that only a local rendering can follow.
     #[must_use]
-    pub fn has_local_flags(&self) -> bool {
+    pub(crate) fn has_local_flags(&self) -> bool {
         let lists = [&self.api_versions, &self.show_only];
         let switches = [self.no_hooks, self.skip_tests, self.is_upgrade, self.skip_schema_validation, self.repeatable];
         lists.iter().any(|list| !list.is_empty())

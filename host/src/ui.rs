@@ -70,11 +70,6 @@ impl Ui {
         }
     }
 
-    /// Prints a notice of one of several modules and applications.
-    pub fn notice_of(&mut self, subject: &str, notice: &Notice) {
-        self.show_of(subject, notice, Severity::Error);
-    }
-
     /// Prints a notice.
     pub fn notice(&mut self, notice: &Notice) {
         self.show(notice, Severity::Error);

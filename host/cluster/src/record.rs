@@ -694,7 +694,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`RecordError::TakenOver`] if another process went on without it; the work has to end then.
-    pub async fn release_heartbeat(&self, record: &Record, now: Timestamp) -> Result<(), RecordError> {
+    pub(crate) async fn release_heartbeat(&self, record: &Record, now: Timestamp) -> Result<(), RecordError> {
         self.beat(record, now).await
     }
 

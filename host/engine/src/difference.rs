@@ -73,7 +73,7 @@ impl Default for Budget {
 
 /// An object without its status and without what only tells how it is stored.
 #[must_use]
-pub fn without_traces(object: &Value) -> Value {
+pub(crate) fn without_traces(object: &Value) -> Value {
     let mut object = object.clone();
     let Some(map) = object.as_object_mut() else { return object };
     map.remove("status");

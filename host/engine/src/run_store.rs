@@ -293,7 +293,7 @@ impl RunLog {
     }
 
     /// The same for a run with other limits than the defaults. They are stored with its input, for replay.
-    pub fn add_with(
+    pub(crate) fn add_with(
         &self,
         mut record: RunRecord,
         inputs: Option<Inputs>,

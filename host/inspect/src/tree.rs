@@ -208,7 +208,7 @@ fn truncate<T>(inventory: &mut Vec<T>) -> Option<String> {
 /// Takes the verdicts of custom checks from `status.health`: only the operator has their scripts. Those of built-in checks
 /// stay, since they are newer. The exception is a pending PVC: whether it waits for its first consumer depends on its
 /// StorageClass, which the user may not be allowed to read.
-pub fn take_verdicts(roots: &mut [Node], reported: &Value) {
+pub(crate) fn take_verdicts(roots: &mut [Node], reported: &Value) {
     let below = |part: &str| if part.is_empty() { String::new() } else { format!("{part}/") };
     for node in roots.iter_mut().filter(|node| !node.uid.is_empty()) {
         let ObjectRef { gvk, namespace, name } = &node.object;

@@ -287,7 +287,7 @@ pub enum Cause {
 impl Cause {
     /// Whether a person changed something: what waits for its next attempt makes it now.
     #[must_use]
-    pub fn is_wish(self) -> bool {
+    pub(crate) fn is_wish(self) -> bool {
         match self {
             Self::SettingsChanged
             | Self::MaintenanceChanged

@@ -44,7 +44,7 @@ pub(crate) use facts::Facts;
 pub(crate) use health::Health;
 
 /// In the message of a module, before the name of the one that blocks it by failing or awaiting approval.
-pub const HELD_UP_BY: &str = "blocked by ";
+pub(crate) const HELD_UP_BY: &str = "blocked by ";
 /// Reasons of conditions that do not hold although nothing failed.
 const WANTED: [&str; 3] = [Code::ApplyingManifests.as_str(), Code::SettingsChanged.as_str(), Code::RolledBack.as_str()];
 
@@ -128,7 +128,7 @@ pub struct Status {
 impl Status {
     /// Whether the other one says the same but for the progress of an apply. Such a status can wait a moment.
     #[must_use]
-    pub fn same_but_for_tracking(&self, other: &Self) -> bool {
+    pub(crate) fn same_but_for_tracking(&self, other: &Self) -> bool {
         let Self {
             observed_generation,
             summary,

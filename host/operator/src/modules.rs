@@ -164,7 +164,7 @@ impl Modules {
 
     /// The same with the modules of repositories.
     #[must_use]
-    pub fn all_ids(&self) -> Vec<ApplicationId> {
+    pub(crate) fn all_ids(&self) -> Vec<ApplicationId> {
         self.set().ids().cloned().collect()
     }
 

@@ -88,7 +88,7 @@ impl Server {
     }
 
     /// Exports when the certificate in use expires.
-    pub fn export_expiry(&self, metrics: &barbless_engine::metrics::Metrics) {
+    pub(crate) fn export_expiry(&self, metrics: &barbless_engine::metrics::Metrics) {
         let expires = self.certificates.expires.subscribe();
         let read = move || Some((expires.borrow().0 / 1000) as f64);
         metrics.process().gauge(
@@ -101,7 +101,7 @@ impl Server {
 
     /// What the leader writes on the Lease, for commands to find it.
     #[must_use]
-    pub fn lease_annotations(&self) -> BTreeMap<String, String> {
+    pub(crate) fn lease_annotations(&self) -> BTreeMap<String, String> {
         BTreeMap::from([
             (PORT_ANNOTATION.to_owned(), self.address.port().to_string()),
             (ADDRESS_ANNOTATION.to_owned(), self.advertised.clone()),

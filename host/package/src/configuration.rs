@@ -26,7 +26,7 @@ use crate::run::external::http::{CaBundle, HostPattern, HttpGrant, HttpTransport
 mod tests;
 
 /// `apiVersion` of the file, if it says one.
-pub const API_VERSION: &str = "barbless.dev/v1alpha1";
+pub(crate) const API_VERSION: &str = "barbless.dev/v1alpha1";
 /// `kind` of the file.
 pub const KIND: &str = "OperatorConfiguration";
 

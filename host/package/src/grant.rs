@@ -196,7 +196,7 @@ impl Grant {
     }
 
     /// Grants exactly these interfaces, and `patch-collector`, which is always linked.
-    pub fn set_interfaces(&mut self, interfaces: &BTreeSet<Interface>) {
+    pub(crate) fn set_interfaces(&mut self, interfaces: &BTreeSet<Interface>) {
         self.interfaces = interfaces.iter().copied().chain([Interface::PatchCollector]).collect();
     }
 }
@@ -461,13 +461,6 @@ pub fn allows_rendered(
         return wanted.not_granted(grant, &what);
     }
     Decision::Allow
-}
-
-/// May the templates of a package have this object of the cluster? Only with a permission for the whole cluster with the
-/// verb `apply`.
-#[must_use]
-pub fn allows_in_cluster(application: &ApplicationId, grant: &Grant, target: &ObjectRef) -> bool {
-    Wanted { place: Place::Cluster, ..Wanted::apply(application, target) }.is_in(grant)
 }
 
 /// The answer about a namespace that no grant opens.

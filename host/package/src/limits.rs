@@ -130,7 +130,7 @@ impl Default for JqLimits {
 pub const FILE_MEMORY_BYTES: usize = 64 * 1024 * 1024;
 /// Memory of the settings or the values of a release, of which there are more than a dozen copies. The values of
 /// kube-prometheus-stack take 0.3 MiB.
-pub const VALUES_MEMORY_BYTES: usize = 12 * 1024 * 1024;
+pub(crate) const VALUES_MEMORY_BYTES: usize = 12 * 1024 * 1024;
 /// Memory of one parsed object: an Application, or the result of a patch or a jq program. An ordinary object of the largest
 /// size that etcd takes needs a third of it.
 pub const OBJECT_MEMORY_BYTES: usize = 32 * 1024 * 1024;
@@ -149,11 +149,11 @@ pub const RETRY_FIRST: Duration = Duration::from_secs(15);
 /// Longest delay in the lifecycle queue of an application.
 pub const RETRY_CAP_LIFECYCLE: Duration = Duration::from_secs(2 * 60 * 60);
 /// Longest delay in hook queues.
-pub const RETRY_CAP_HOOK: Duration = Duration::from_secs(60);
+pub(crate) const RETRY_CAP_HOOK: Duration = Duration::from_secs(60);
 /// First delay after a failure in the queues of modules, as in addon-operator.
-pub const RETRY_FIRST_MODULE: Duration = Duration::from_secs(5);
+pub(crate) const RETRY_FIRST_MODULE: Duration = Duration::from_secs(5);
 /// Longest delay in the queues of modules, as in addon-operator.
-pub const RETRY_CAP_MODULE: Duration = Duration::from_secs(32);
+pub(crate) const RETRY_CAP_MODULE: Duration = Duration::from_secs(32);
 /// Queues in which modules run beside `main`, as in addon-operator.
 pub const PARALLEL_QUEUES: usize = 20;
 /// Converges in a row because afterAll hooks changed the global values. Hooks that find nothing new need one.
@@ -191,7 +191,7 @@ pub const WATCH_INTERRUPTED: Duration = Duration::from_secs(30);
 pub const WATCH_QUIET: Duration = Duration::from_secs(150);
 /// How far the clock of the machine has to go back for schedules to begin anew at the new time. Less is a clock that is
 /// put right, and no time of a schedule is to come twice for that; a schedule is late by no more than this.
-pub const CLOCK_SET_BACK: Duration = Duration::from_secs(60);
+pub(crate) const CLOCK_SET_BACK: Duration = Duration::from_secs(60);
 /// How long one apply of a release may wait for readiness.
 pub const APPLY_DEADLINE: Duration = Duration::from_secs(30 * 60);
 /// Time for the definitions of a module to be applied and established: seconds as a rule, and other modules wait.
@@ -221,21 +221,21 @@ pub const MODULES_PER_PLATFORM: usize = 400;
 /// Bytes of the files of all modules together: they stay in memory.
 pub const PLATFORM_BYTES: usize = 1024 * 1024 * 1024;
 /// Versions of the settings of a module, and jq programs that convert between them. One conversion may run them all.
-pub const SETTINGS_CONVERSIONS: u32 = 100;
+pub(crate) const SETTINGS_CONVERSIONS: u32 = 100;
 /// Bindings of all hooks of one package together.
-pub const BINDINGS_PER_PACKAGE: usize = 1000;
+pub(crate) const BINDINGS_PER_PACKAGE: usize = 1000;
 /// Bytes of what was last known of deleted objects that wait for one run. The rest is told by name.
 pub const LAST_KNOWN_BYTES: usize = 8 * 1024 * 1024;
 /// Bindings of one hook.
 pub const BINDINGS_PER_HOOK: usize = 100;
 /// Admission webhooks of one module. The API server calls mutating ones one after the other.
-pub const WEBHOOKS_PER_MODULE: usize = 64;
+pub(crate) const WEBHOOKS_PER_MODULE: usize = 64;
 /// Pairs of group and resource in the rules of one webhook; each is looked up, and is a term of a match condition.
-pub const WEBHOOK_RESOURCES: usize = 64;
+pub(crate) const WEBHOOK_RESOURCES: usize = 64;
 /// Match conditions of one webhook. Kubernetes takes 64, and one is the host's.
-pub const WEBHOOK_CONDITIONS: usize = 63;
+pub(crate) const WEBHOOK_CONDITIONS: usize = 63;
 /// Bytes of one such condition.
-pub const WEBHOOK_CONDITION_BYTES: usize = 4096;
+pub(crate) const WEBHOOK_CONDITION_BYTES: usize = 4096;
 /// Requests to the webhooks of one module that are worked on at once; as many again for conversions.
 pub const WEBHOOK_RUNS: usize = 4;
 /// The same with those that wait. More are answered by the failure policy at once.
@@ -255,9 +255,9 @@ pub const WEBHOOK_LIST_AGE: Duration = Duration::from_secs(5);
 /// How long the API server waits for a conversion.
 pub const CONVERSION_TIMEOUT: Duration = Duration::from_secs(30);
 /// Bytes of the objects that one run converts, unless one alone has more. Longer lists take several runs.
-pub const CONVERSION_BATCH_BYTES: usize = 512 * 1024;
+pub(crate) const CONVERSION_BATCH_BYTES: usize = 512 * 1024;
 /// Bytes of all objects of a conversion at any step: twice the largest request.
-pub const CONVERSION_BYTES: usize = 14 * 1024 * 1024;
+pub(crate) const CONVERSION_BYTES: usize = 14 * 1024 * 1024;
 /// Series of measurements that one hook has, over all of its runs: as many as one run may have.
 pub const METRIC_SERIES_PER_HOOK: usize = 100;
 /// Series of measurements that the hooks of one application have together. More than a thousand for one application
@@ -268,9 +268,9 @@ pub const RUN_RECORDS: usize = 500;
 /// Runs that the status of an `Application` lists: those of one reconciliation of an ordinary package.
 pub const RECENT_RUNS: usize = 5;
 /// Addresses that the status of an `Application` lists.
-pub const STATUS_URLS: usize = 64;
+pub(crate) const STATUS_URLS: usize = 64;
 /// Bytes of one such address, and of its description. With [`STATUS_URLS`] far below what an object may have.
-pub const URL_BYTES: usize = 1024;
+pub(crate) const URL_BYTES: usize = 1024;
 /// How long a process that takes an installed application over leaves its status alone while it has nothing new to say:
 /// enough to fetch and compile a package.
 pub const TAKE_OVER_QUIET: Duration = Duration::from_secs(60);
@@ -281,14 +281,14 @@ pub const VERSIONS_PER_PACKAGE: usize = 1000;
 /// Release channels of one package; Deckhouse has six.
 pub const CHANNELS_PER_PACKAGE: usize = 16;
 /// Applications that the status of a package or a version names; its counter has all.
-pub const USERS_LISTED: usize = 1000;
+pub(crate) const USERS_LISTED: usize = 1000;
 /// Bytes of the metadata and schemas of a version. The API server doubles them with its record of field owners, and etcd
 /// takes 1.5 MiB.
-pub const PUBLISHED_BYTES: usize = 512 * 1024;
+pub(crate) const PUBLISHED_BYTES: usize = 512 * 1024;
 /// Between two scans of a repository that names no interval.
-pub const SCAN_INTERVAL: Duration = Duration::from_secs(6 * 3600);
+pub(crate) const SCAN_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 /// The shortest interval: a scan is a request for each version.
-pub const SCAN_INTERVAL_MIN: Duration = Duration::from_secs(10);
+pub(crate) const SCAN_INTERVAL_MIN: Duration = Duration::from_secs(10);
 /// Changes that one run is told of by name; the snapshot has the rest.
 pub const CHANGES_PER_RUN: usize = 1000;
 /// Smallest interval at which the objects of a release are checked for existence; the largest is a minute more.
@@ -300,13 +300,13 @@ pub const RECORD_INPUT_BYTES: usize = 32 * 1024 * 1024;
 /// of the oldest runs go; their records stay.
 pub const RECORD_DOCUMENTS_BYTES: u64 = 256 * 1024 * 1024;
 /// Names that one kubernetes binding may select; each is compared with each pattern of the grant.
-pub const NAMES_PER_BINDING: usize = 1000;
+pub(crate) const NAMES_PER_BINDING: usize = 1000;
 /// Steps of one JSON patch. Larger changes are better said as a merge patch or an apply.
 pub const JSON_PATCH_STEPS: usize = 1000;
 /// `copy` and `move` steps of one JSON patch: copies of copies double a document with every step.
-pub const JSON_PATCH_COPIES: usize = 20;
+pub(crate) const JSON_PATCH_COPIES: usize = 20;
 /// Bytes of one path of a JSON patch.
-pub const JSON_PATCH_PATH_BYTES: usize = 4096;
+pub(crate) const JSON_PATCH_PATH_BYTES: usize = 4096;
 /// Different jq programs in the bindings of one package. Reading a hostile one takes up to the CPU time of an evaluation.
 pub const JQ_FILTERS_PER_PACKAGE: usize = 256;
 /// Bytes of one jq program: a patch of an object, or the filter of a binding.

@@ -39,17 +39,17 @@ pub const MODULE_MANIFEST: &str = "module.yaml";
 /// Schema of the settings.
 pub const SETTINGS_SCHEMA: &str = "openapi/settings.yaml";
 /// Older name of the schema of the settings, read only if there is no other.
-pub const SETTINGS_SCHEMA_LEGACY: &str = "openapi/config-values.yaml";
+pub(crate) const SETTINGS_SCHEMA_LEGACY: &str = "openapi/config-values.yaml";
 /// Schema of the values.
-pub const VALUES_SCHEMA: &str = "openapi/values.yaml";
+pub(crate) const VALUES_SCHEMA: &str = "openapi/values.yaml";
 /// Static values, the lowest layer.
-pub const STATIC_VALUES: &str = "values.yaml";
+pub(crate) const STATIC_VALUES: &str = "values.yaml";
 /// Digests of the package's images.
-pub const IMAGES_DIGESTS: &str = "images_digests.json";
+pub(crate) const IMAGES_DIGESTS: &str = "images_digests.json";
 /// Files of one package. A chart with dashboards and subcharts has a few hundred.
 pub const FILES_MAX: usize = 10_000;
 /// Components of one package; a component may hold many hooks.
-pub const COMPONENTS_MAX: usize = 100;
+pub(crate) const COMPONENTS_MAX: usize = 100;
 
 /// One thing that is wrong with a file, a settings document or a values document.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]

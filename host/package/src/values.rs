@@ -47,7 +47,7 @@ pub const VALUES: &str = "values";
 /// Key of the global values in the values of a module.
 pub const GLOBAL: &str = "global";
 /// Key of the values that lists kinds of objects to be purged.
-pub const ORPHAN_RESOURCES: &str = "orphanResources";
+pub(crate) const ORPHAN_RESOURCES: &str = "orphanResources";
 /// Stored changes of one application. A hook that needs more should set one object in place of its members.
 pub const CHANGES_MAX: usize = 10_000;
 /// The end of the name of the Secret with the changes that no release record has yet.
@@ -129,7 +129,7 @@ impl Patches {
 
     /// Without the changes of hooks that are not in the set: a new version of a package may have lost some.
     #[must_use]
-    pub fn only_of(&self, hooks: &BTreeSet<String>) -> Self {
+    pub(crate) fn only_of(&self, hooks: &BTreeSet<String>) -> Self {
         self.filtered(|entry| hooks.contains(&entry.hook))
     }
 

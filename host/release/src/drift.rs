@@ -49,7 +49,7 @@ impl DriftPolicy {
 
     /// The conflict rules that leave the ignored fields to others.
     #[must_use]
-    pub fn ignore_rules(&self, objects: &[ReleaseObject]) -> Vec<Rule> {
+    pub(crate) fn ignore_rules(&self, objects: &[ReleaseObject]) -> Vec<Rule> {
         let mut rules = Vec::new();
         for ReleaseObject { target, .. } in objects {
             let object = format!("{}/{}", qualified_kind(target), target.name);
@@ -67,14 +67,14 @@ impl DriftPolicy {
     /// The conflict rules, after all others, of an apply that only recreates deleted objects: an edit that is merely
     /// reported must not stop it.
     #[must_use]
-    pub fn recreation_rules(&self, objects: &[ReleaseObject]) -> Vec<Rule> {
+    pub(crate) fn recreation_rules(&self, objects: &[ReleaseObject]) -> Vec<Rule> {
         let yields = |rule| Rule { settlement: Settlement::Yield, ..rule };
         if self.corrects { Vec::new() } else { conflict::take_all(objects).into_iter().map(yields).collect() }
     }
 
     /// The conflict rules of an install, upgrade or rollback, which come after the user's.
     #[must_use]
-    pub fn apply_rules(&self, objects: &[ReleaseObject]) -> Vec<Rule> {
+    pub(crate) fn apply_rules(&self, objects: &[ReleaseObject]) -> Vec<Rule> {
         let mut rules = self.ignore_rules(objects);
         if self.corrects {
             rules.extend(conflict::restoring(objects));

@@ -454,7 +454,7 @@ pub fn plan(
 ///
 /// # Errors
 /// As [`plan`].
-pub fn plan_across_namespaces(
+pub(crate) fn plan_across_namespaces(
     input: PlanInput<'_>,
     scope_of: impl Fn(&Gvk) -> Option<Scope>,
     outside_allowed: impl Fn(&ObjectRef) -> bool,

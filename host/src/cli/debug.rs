@@ -84,7 +84,7 @@ pub struct Connection {
 
 impl Connection {
     /// Where the operator is looked for unless it is said.
-    pub const OPERATOR_NAMESPACE: &'static str = barbless_inspect::endpoint::DEFAULT_NAMESPACE;
+    pub(crate) const OPERATOR_NAMESPACE: &'static str = barbless_inspect::endpoint::DEFAULT_NAMESPACE;
 
     /// Whether a cluster was named on the command line.
     #[must_use]

@@ -74,7 +74,7 @@ pub(crate) fn nested(change: &ValuesChange) -> Value {
 
 impl Redactor {
     /// Registers everything that is secret in a revision.
-    pub fn add_record(&self, record: &Record, package: Option<&Package>) {
+    pub(crate) fn add_record(&self, record: &Record, package: Option<&Package>) {
         self.add(|known| &mut known.names, [record.application.namespace(), record.application.name()]);
         if let Some(identity) = record.identity() {
             self.add_paths(identity.settings.secrets);

@@ -352,7 +352,7 @@ impl Repository {
 
 /// `.Application.Package` of templates. Without a registry an image is its digest alone.
 #[must_use]
-pub fn package_root(package: &crate::package::Package, registry: Option<Value>) -> Value {
+pub(crate) fn package_root(package: &crate::package::Package, registry: Option<Value>) -> Value {
     let manifest = &package.manifest;
     let prefix =
         registry.as_ref().map(|it| format!("{}/{}@", text(it, "/repository"), manifest.name)).unwrap_or_default();

@@ -11,7 +11,7 @@ pub(super) const COMBINATIONS_MAX: usize = 4096;
 
 /// Whether there are few enough permissions to compare and show them.
 #[must_use]
-pub fn is_reviewable(permissions: &[Permission]) -> bool {
+pub(crate) fn is_reviewable(permissions: &[Permission]) -> bool {
     serde_json::to_vec(permissions).is_ok_and(|it| it.len() <= BYTES_MAX)
         && permissions.iter().map(|it| it.api_groups.len() * it.kinds.len() * it.verbs.len()).sum::<usize>()
             <= COMBINATIONS_MAX

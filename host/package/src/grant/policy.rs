@@ -193,7 +193,7 @@ pub fn needs_of(target: &ObjectRef, object: &Value) -> BTreeSet<Need> {
 /// What the result of a hook's operation needs. The permission for the operation already covers the kind and what the object
 /// had before. A Pod spec that changes is checked as a whole, because a new image runs with the old privileges.
 #[must_use]
-pub fn needs_of_change(target: &ObjectRef, before: Option<&Value>, after: &Value) -> BTreeSet<Need> {
+pub(crate) fn needs_of_change(target: &ObjectRef, before: Option<&Value>, after: &Value) -> BTreeSet<Need> {
     let mut needs = References::of(target, after).needs;
     if let Some(before) = before {
         let old = References::of(target, before).needs;
@@ -202,12 +202,6 @@ pub fn needs_of_change(target: &ObjectRef, before: Option<&Value>, after: &Value
         needs.retain(|need| !old.contains(need) || (is_pod_changed && matches!(need, Need::Pod(..))));
     }
     needs
-}
-
-/// Whether objects of this kind have a Pod spec.
-#[must_use]
-pub fn has_pod_template(target: &ObjectRef) -> bool {
-    classes::pod_template_pointer(&target.gvk).is_some()
 }
 
 /// Whether a part of this object can pass although the whole does not.

@@ -10,7 +10,6 @@ mod webhooks;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::grant::{Permission, Verb};
 use crate::hook::schedule::Schedule;
 use crate::hook::{
     Binding, FailurePolicy, FieldRequirement, HookDeclaration, KubernetesBinding, LabelOperator, LabelRequirement,
@@ -243,27 +242,6 @@ impl Hooks {
             queued.map(|binding| declaration.policy(binding).0)
         });
         queues.collect()
-    }
-
-    /// What the kubernetes bindings need to be allowed. Operations are known only when a hook has run.
-    #[must_use]
-    pub fn permissions_needed(&self) -> Vec<Permission> {
-        let mut needed: BTreeMap<(String, Option<Vec<String>>), BTreeSet<String>> = BTreeMap::new();
-        for binding in self.hooks.values().flat_map(|hook| hook.declaration.kubernetes()) {
-            let Ok(gvk) = Gvk::parse(&binding.api_version, &binding.kind) else { continue };
-            let mut names = binding.name_selector.clone();
-            names.sort();
-            needed.entry((gvk.group, (!names.is_empty()).then_some(names))).or_default().insert(gvk.kind);
-        }
-        let permission = |((group, names), kinds): ((String, Option<Vec<String>>), BTreeSet<String>)| Permission {
-            api_groups: vec![group],
-            kinds: kinds.into_iter().collect(),
-            verbs: vec![Verb::Watch],
-            names,
-            namespaces: None,
-            cluster: false,
-        };
-        needed.into_iter().map(permission).collect()
     }
 }
 

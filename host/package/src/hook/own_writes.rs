@@ -63,7 +63,7 @@ impl Default for OwnWrites {
 impl OwnWrites {
     /// Those of a controller's runs for one object.
     #[must_use]
-    pub fn of_one_object() -> Self {
+    pub(crate) fn of_one_object() -> Self {
         Self { versions_max: VERSIONS_OF_OBJECT_MAX, ..Self::default() }
     }
 

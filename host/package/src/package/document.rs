@@ -83,7 +83,7 @@ impl Document {
     ///
     /// # Errors
     /// The text is malformed, larger than 5 MiB, or takes more than 64 MiB once it is parsed.
-    pub fn parse_lenient(file: &str, text: &str) -> Result<Self, Vec<Problem>> {
+    pub(crate) fn parse_lenient(file: &str, text: &str) -> Result<Self, Vec<Problem>> {
         check_size(file, text, HELM_FILE_BYTES)?;
         let budget = &mut DocumentBudget::new(FILE_MEMORY_BYTES);
         let nodes = read(file, text, budget, barbless_yaml::from_multiple, malformed)?;

@@ -47,7 +47,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reports that a node is not what is `wanted`, in words: `an object`, `a string`.
-    pub fn bad_type(&mut self, node: &At<'_>, wanted: &str) {
+    pub(crate) fn bad_type(&mut self, node: &At<'_>, wanted: &str) {
         let hint = match node.value {
             Value::Number(_) | Value::Bool(_) if wanted == "a string" => Some("put it in quotes".to_owned()),
             Value::String(_) if wanted == "a list" => Some("a list is written [a, b]".to_owned()),
@@ -62,7 +62,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The same; about some keys more is to be said than that they are not known.
-    pub fn object_besides(&mut self, node: &At<'a>, known: &[&str], besides: &[&str]) -> bool {
+    pub(crate) fn object_besides(&mut self, node: &At<'a>, known: &[&str], besides: &[&str]) -> bool {
         let Some(object) = node.value.as_object() else {
             self.bad_type(node, "an object");
             return false;

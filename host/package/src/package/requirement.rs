@@ -238,7 +238,7 @@ impl Platform {
     ///
     /// # Errors
     /// As [`parse_version`].
-    pub fn parse_platform_version(text: &str) -> Result<Version, BadConstraint> {
+    pub(crate) fn parse_platform_version(text: &str) -> Result<Version, BadConstraint> {
         if text == "dev" { Ok(DEV_VERSION) } else { parse_version(text) }
     }
 }

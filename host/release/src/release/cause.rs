@@ -80,7 +80,7 @@ pub struct NextRevision<'a> {
 
 /// The index of the deployed revision. The revisions after it are attempts that have not succeeded.
 #[must_use]
-pub fn deployed_index(history: &[StoredRevision<'_>]) -> Option<usize> {
+pub(crate) fn deployed_index(history: &[StoredRevision<'_>]) -> Option<usize> {
     history.iter().rposition(|it| it.status == ReleaseStatus::Deployed)
 }
 

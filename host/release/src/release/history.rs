@@ -15,10 +15,10 @@ use barbless_package::reason::Code;
 mod tests;
 
 /// How long an owner without a sign of life is respected: six heartbeats of ten seconds.
-pub const OWNER_STALE: Duration = Duration::from_secs(60);
+pub(crate) const OWNER_STALE: Duration = Duration::from_secs(60);
 /// How far ahead the clock of an owner may be. What is later still is no sign of life but nonsense, and would otherwise
 /// lock a release for as long.
-pub const CLOCK_AHEAD: Duration = Duration::from_secs(5 * 60);
+pub(crate) const CLOCK_AHEAD: Duration = Duration::from_secs(5 * 60);
 /// Revisions that are kept, as many as Helm keeps.
 pub const KEPT_REVISIONS: usize = 10;
 
@@ -57,7 +57,7 @@ pub struct Owner {
 impl Owner {
     /// Whether it gave a sign of life not long ago.
     #[must_use]
-    pub fn lives(&self, now: Timestamp) -> bool {
+    pub(crate) fn lives(&self, now: Timestamp) -> bool {
         let silence = now.duration_since(self.seen);
         if silence.is_negative() { silence.unsigned_abs() <= CLOCK_AHEAD } else { silence.unsigned_abs() < OWNER_STALE }
     }

@@ -45,7 +45,7 @@ impl RenderContext {
 
 /// The items of [`ROTATE_SECRETS`].
 #[must_use]
-pub fn rotation_requests(annotations: &BTreeMap<String, String>) -> BTreeSet<String> {
+pub(crate) fn rotation_requests(annotations: &BTreeMap<String, String>) -> BTreeSet<String> {
     let items = annotations.get(ROTATE_SECRETS).into_iter().flat_map(|list| list.split(','));
     items.map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect()
 }
@@ -80,7 +80,7 @@ pub fn overwritten_keys<'a>(manifest: &'a Value, live: &Value) -> BTreeSet<&'a s
 
 /// A Secret with the live values of the keys that it would overwrite.
 #[must_use]
-pub fn with_edited_data(manifest: &Value, live: &Value) -> Value {
+pub(crate) fn with_edited_data(manifest: &Value, live: &Value) -> Value {
     let mut edited = manifest.clone();
     for key in overwritten_keys(manifest, live) {
         if let Some(Value::Object(plain)) = edited.get_mut("stringData") {

@@ -16,7 +16,7 @@ use barbless_package::json::memory_of;
 mod tests;
 
 /// How much edited data a record keeps.
-pub const EDITS_BYTES_MAX: usize = 64 << 10;
+pub(crate) const EDITS_BYTES_MAX: usize = 64 << 10;
 /// A shorter password may occur in another key by chance.
 const DISTINCTIVE_BYTES: usize = 8;
 /// How much memory the deleted Secrets of a release may take.

@@ -16,7 +16,7 @@ use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
 mod tests;
 
 /// On a rendered StatefulSet: the claim templates whose PVCs follow their size, separated by commas.
-pub const RESIZE_ANNOTATION: &str = "packages.deckhouse.io/resize-volumes";
+pub(crate) const RESIZE_ANNOTATION: &str = "packages.deckhouse.io/resize-volumes";
 /// The controller puts it on each Pod of a StatefulSet.
 pub const POD_NAME_LABEL: &str = "statefulset.kubernetes.io/pod-name";
 /// On a new StatefulSet: the fields that come from its predecessor, until another field manager holds them.

@@ -126,7 +126,7 @@ impl Planned {
 
     /// Whether a rollback replaced exactly these objects, so that they are not applied.
     #[must_use]
-    pub fn is_held_back(&self) -> bool {
+    pub(crate) fn is_held_back(&self) -> bool {
         self.released.as_ref().is_some_and(|last| last.holds_against(&self.plan.digest))
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use barbless_cluster::Record;
 use barbless_lifecycle::event::{Answer, Failure};
 use barbless_package::reason::Code;
-use barbless_package::run::facts::{RevisionFailure, RevisionPlan};
+use barbless_package::run::facts::RevisionFailure;
 use barbless_release::application::{Intent, ReconcileMode, Undertaking};
 use barbless_release::release::ReleaseStatus;
 use barbless_release::release::cause::RevisionCause;

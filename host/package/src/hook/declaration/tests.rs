@@ -203,34 +203,6 @@ fn hooks_run_by_order_then_name() {
 }
 
 #[test]
-fn the_permissions_of_watches_are_put_together() {
-    let mut secret = objects("secret");
-    secret.kind = "Secret".to_owned();
-    let mut named = objects("named");
-    named.name_selector = vec!["b".to_owned(), "a".to_owned()];
-    let mut deployment = objects("deployment");
-    (deployment.api_version, deployment.kind) = ("apps/v1".to_owned(), "Deployment".to_owned());
-    let bindings = [objects("config"), secret, named, deployment].map(Binding::Kubernetes);
-    let needed = check(vec![hook("a", bindings.to_vec())]).unwrap().permissions_needed();
-    let permission = |group: &str, kinds: &[&str], names: Option<&[&str]>| Permission {
-        api_groups: vec![group.to_owned()],
-        kinds: kinds.iter().map(|kind| (*kind).to_owned()).collect(),
-        verbs: vec![Verb::Watch],
-        names: names.map(|names| names.iter().map(|name| (*name).to_owned()).collect()),
-        namespaces: None,
-        cluster: false,
-    };
-    assert_eq!(
-        needed,
-        [
-            permission("", &["ConfigMap", "Secret"], None),
-            permission("", &["ConfigMap"], Some(&["a", "b"])),
-            permission("apps", &["Deployment"], None),
-        ]
-    );
-}
-
-#[test]
 fn snapshots_follow_includes_and_groups() {
     let mut a = objects("a");
     a.include_snapshots_from = vec!["d".to_owned()];

@@ -83,7 +83,7 @@ impl Configuration {
     }
 
     /// What is wrong with it for an application wherever that is: bindings that select several namespaces.
-    pub fn across_namespaces(&self) -> impl Iterator<Item = Problem> {
+    pub(crate) fn across_namespaces(&self) -> impl Iterator<Item = Problem> {
         self.namespaces.iter().filter(|(name, _)| name.is_none()).map(|(_, problem)| problem.clone())
     }
 
