@@ -1,7 +1,7 @@
 //! Removing a release or an object needs the same ownership as applying to it. See `docs/operating/deletion.md`.
 
 use barbless_package::package::PackageSource;
-use barbless_package::request::TAKE_OVER;
+use barbless_package::request::{KEEP_SECRETS, TAKE_OVER, TAKE_OVER_ALLOW_CHANGES};
 use serde_json::{Value, json};
 
 use super::policy::{configure, warns};
@@ -103,6 +103,28 @@ async fn without_the_webhook_an_adoption_needs_the_consent_of_a_record() {
     create(&env, "web", json!({TAKE_OVER: "true"}), json!({})).await;
     // The package renders other objects, which the adoption only finds out by reading the records.
     says(&env, "web", "AdoptionBlocked").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_annotations_of_an_adoption_need_no_consent_until_they_reach_a_secret_of_helm() {
+    let env = OperatorEnv::new().await;
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: db}, data: {a: '{{ randAlpha 16 | b64enc }}'}}";
+    env.publish(&plain("shop", "1.0.0", ""));
+    env.publish(&plain("shop", "2.0.0", "").with("templates/secret.yaml", secret));
+    configure(&env, json!({"grants": [{"packages": ["*"], "asRequested": true}]}));
+    let _operator = env.operator(&[]).await;
+    create(&env, "web", json!({TAKE_OVER: "true", TAKE_OVER_ALLOW_CHANGES: "true", KEEP_SECRETS: "true"}), json!({}))
+        .await;
+    env.ready("web").await;
+
+    let marks = json!({"meta.helm.sh/release-name": "web", "meta.helm.sh/release-namespace": env.api.namespace()});
+    let metadata = json!({"name": "db", "labels": {"app.kubernetes.io/managed-by": "Helm"}, "annotations": marks});
+    let theirs = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": {"a": "dGhlaXJz"}});
+    let theirs = env.send("POST", "api/v1", "secrets", &theirs).await.unwrap();
+    env.change("web", json!({"packageVersion": "2.0.0"})).await;
+    says(&env, "web", "TakeOverForbidden").await;
+    let live = env.object("v1", "Secret", "db").await;
+    assert_eq!([&live["data"], &live["metadata"]["labels"]], [&theirs["data"], &theirs["metadata"]["labels"]]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

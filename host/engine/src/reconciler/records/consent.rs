@@ -20,7 +20,7 @@ pub(crate) async fn may_adopt(env: &Environment) -> Result<bool, Failure> {
 }
 
 /// Whether the application has asked for a take-over, and may have it. One that it may not have fails only if it would get the
-/// values of somebody else: the annotation can stay in Git after an adoption.
+/// records of somebody else: the annotation can stay in Git after an adoption.
 pub(super) async fn check_take_over(
     store: ReleaseStore<'_>,
     env: &Environment,
@@ -38,11 +38,7 @@ pub(super) async fn check_take_over(
             && record.package.0 == intent.input.spec.package_name
     };
     let has_foreign_history = !history.is_empty() && !history.iter().any(is_own);
-    let reads_live_secrets = requests.adoption_allows_changes && requests.keeps_secrets;
-    if has_foreign_history
-        || reads_live_secrets
-        || store.helm_release(&env.id).await.map_err(cluster_failure)?.is_some()
-    {
+    if has_foreign_history || store.helm_release(&env.id).await.map_err(cluster_failure)?.is_some() {
         return Err(adoption::not_consented(&env.id));
     }
     Ok(false)

@@ -8,6 +8,7 @@ use barbless_package::grant::INSTANCE_LABEL;
 use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_package::request::ROTATE_SECRETS;
 use barbless_release::application::Intent;
+use barbless_release::release::adoption::not_consented;
 use barbless_release::release::rotations::{BegunRotation, PendingRotations};
 use barbless_release::release::secret_edits::is_untouched_by;
 use barbless_release::release::{DeletePolicy, HookEvent, ReleaseIdentity, ReleaseStatus, lost_values, rendering};
@@ -367,9 +368,12 @@ async fn lost_values(
             continue;
         }
         let live = release.env.cluster.get(&target).await.map_err(cluster_failure)?;
-        let is_ours =
-            |it: &Value| has_values_of(it, id, intent) || release.env.instance.unowned_objects.imports(id, &target, it);
-        let Some(live) = live.filter(is_ours) else { continue };
+        let is_imported = |it: &Value| release.env.instance.unowned_objects.imports(id, &target, it);
+        let Some(live) = live.filter(|it| has_values_of(it, id, intent) || is_imported(it)) else { continue };
+        let is_of_helm = live["metadata"]["labels"][INSTANCE_LABEL].is_null() && !is_imported(&live);
+        if is_of_helm && !records::may_adopt(&release.env).await? {
+            return Err(not_consented(id));
+        }
         let keys = rendering::overwritten_keys(manifest, &live).into_iter().filter(is_suspect);
         let keys = Vec::from_iter(keys.map(|key| format!("{}/{key}", target.name)));
         secrets.extend((!keys.is_empty()).then_some(live));
