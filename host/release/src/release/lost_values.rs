@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use super::claims::{may_be_of_deleted_set, other_release};
 use super::data_loss::is_claim_of;
 use super::data_loss::{claim_ordinal, claim_templates};
 use super::rendering::{VALUES_LOST, rotation_target};
@@ -42,6 +43,24 @@ pub fn has_data_of(application: &ApplicationId, manifests: &[&Value], claim: &Va
         || manifests.iter().any(|it| is_claim_of(application, std::slice::from_ref(it), &BTreeSet::new(), claim))
 }
 
+/// Whether a removed release may have left data. `claims` are the PVCs of its namespace. Without manifests, as after a
+/// suspension, each of them counts that is not of another release.
+#[must_use]
+pub fn may_have_left_data(application: &ApplicationId, manifests: &[&Value], claims: &[Value]) -> bool {
+    if manifests.is_empty() {
+        return claims.iter().any(|it| other_release(application, it).is_none());
+    }
+    manifests.iter().any(|manifest| {
+        let metadata = &manifest["metadata"];
+        let name = metadata["name"].as_str().unwrap_or_default();
+        let is_elsewhere = metadata["namespace"].as_str().is_some_and(|it| it != application.namespace());
+        // Its claim templates may have had other names.
+        let is_of_set =
+            |claim: &Value| manifest["kind"] == "StatefulSet" && may_be_of_deleted_set(application, name, claim);
+        (is_elsewhere && declares_claims(manifest)) || claims.iter().any(is_of_set)
+    }) || claims.iter().any(|it| has_data_of(application, manifests, it))
+}
+
 /// Whether the items of [`ROTATE_SECRETS`] ask for a new value of this key.
 #[must_use]
 pub fn is_rotation_requested(requests: &BTreeSet<String>, (secret, key): &SecretKey) -> bool {
@@ -64,4 +83,36 @@ pub fn failure(keys: &BTreeSet<SecretKey>, claims: &[&str]) -> Failure {
          delete the PVCs; or accept new values with the annotation {ROTATE_SECRETS}: \"{}\"",
         Vec::from_iter(secrets).join(",")
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn data_may_be_left_where_the_manifests_cannot_rule_it_out() {
+        let application = ApplicationId::new("shop", "web").unwrap();
+        let set = |namespace: &str| {
+            json!({
+                "kind": "StatefulSet", "metadata": {"namespace": namespace, "name": "db"},
+                "spec": {"volumeClaimTemplates": [{"metadata": {"name": "data"}}]},
+            })
+        };
+        let cases = [
+            (None, None, false),
+            (None, Some("data-db-0"), true),
+            (Some("shop"), Some("data-db-0"), true),
+            (Some("shop"), Some("earlier-db-0"), true),
+            (Some("shop"), Some("data-cache-0"), false),
+            (Some("elsewhere"), None, true),
+        ];
+        for (namespace, claim, expected) in cases {
+            let manifest = namespace.map(set);
+            let claims = Vec::from_iter(claim.map(|name| json!({"metadata": {"namespace": "shop", "name": name}})));
+            let is_left = may_have_left_data(&application, &Vec::from_iter(manifest.as_ref()), &claims);
+            assert_eq!(is_left, expected, "{namespace:?} {claim:?}");
+        }
+    }
 }

@@ -10,7 +10,7 @@ use barbless_package::json::merge;
 use barbless_package::package::Package;
 use barbless_package::reason::Code;
 use barbless_release::release::adoption::value_pointers;
-use barbless_release::release::lost_values::has_data_of;
+use barbless_release::release::lost_values::may_have_left_data;
 use serde_json::{Value, json};
 
 use super::application::Draft;
@@ -142,7 +142,7 @@ pub(super) async fn delete_unless_data_stays(session: &Session, release: &Releas
     let objects = Record::manifests_of(&release.history);
     let manifests = Vec::from_iter(objects.iter().map(|it| &it.object));
     let claims = ask(session, session.cluster.claims_in(release.id.namespace())).await.ok().flatten();
-    if claims.is_some_and(|all| !all.iter().any(|it| has_data_of(&release.id, &manifests, it))) {
+    if claims.is_some_and(|all| !may_have_left_data(&release.id, &manifests, &all)) {
         delete_all(session, &release.id).await;
     } else if let Some(name) = release.application.as_ref().and_then(|it| settings_secret::name_in(&it["spec"])) {
         output::tell(&format!("Secret {} stays, because kept data may need its passwords", printable(name, false)));
