@@ -411,9 +411,7 @@ impl<'a> Waiter<'a> {
             // An object of the same name that came later is not ours to wait for.
             (Goal::Gone { uid: wanted }, Some(_)) if deleted && uid != Some(wanted) => return None,
             (Goal::Gone { .. }, _) => Verdict::Done,
-            (Goal::Stopped { uid: running }, Some(object))
-                if uid == Some(running) && !deleted && matches!(outcome(object), Verdict::Pending(_)) =>
-            {
+            (Goal::Stopped { uid: running }, Some(object)) if uid == Some(running) && !deleted && may_run(object) => {
                 Verdict::Pending(still_runs(&wanted.target))
             }
             (Goal::Stopped { .. }, _) => Verdict::Done,
@@ -580,6 +578,12 @@ impl Run<'_> {
 /// Whether the Pods of what is waited for say how it fares.
 fn hangs_on_pods(wanted: &Wanted) -> bool {
     runs_pods(&wanted.target.gvk.kind) && matches!(wanted.goal, Goal::Ready | Goal::Ended { .. })
+}
+
+/// A suspended Job never ends, but has stopped once its Pods are gone.
+fn may_run(job: &Value) -> bool {
+    let has_pods = ["active", "terminating"].into_iter().any(|it| job["status"][it].as_u64() > Some(0));
+    matches!(outcome(job), Verdict::Pending(_)) && (has_pods || job["spec"]["suspend"].as_bool() != Some(true))
 }
 
 /// Why a change waits for [`Goal::Stopped`].
