@@ -1,7 +1,7 @@
 //! Stores the [`ClaimUids`] of a release in its newest record, and compares them with the live PVCs.
 
 use barbless_release::release::ReleaseObject;
-use barbless_release::release::claim_uids::{ClaimReview, ClaimUids, has_lasting_claims};
+use barbless_release::release::claim_uids::{ClaimReview, ClaimUids, has_lasting_claims, may_be_scaled_down};
 use jiff::Timestamp;
 use serde_json::json;
 
@@ -77,7 +77,8 @@ impl Cluster {
                     Ok(None) | Err(_) => {}
                 }
             }
-            let live = if changed.is_empty() { None } else { self.get(&set.target).await? };
+            let needs_replicas = !changed.is_empty() || may_be_scaled_down(&set.object, &claims);
+            let live = if needs_replicas { self.get(&set.target).await? } else { None };
             review.add(known, set, live.as_ref(), &claims);
         }
         Ok(review)

@@ -2,6 +2,7 @@
 //! ended, whatever happens.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use barbless_package::identity::{ApplicationId, ObjectRef};
 use barbless_release::release::hook_journal::HookJournal;
@@ -10,6 +11,7 @@ use barbless_release::release::{Plan, ReleaseIdentity, ReleaseStatus, history};
 use jiff::Timestamp;
 use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::timeout;
 
 use super::executor::{Applied, Prepared, Removed};
 use super::{ReleaseError, ReleaseOperation, ReleaseOptions, ReleaseWriter};
@@ -17,6 +19,8 @@ use crate::record::{ChangeAttempt, Guards, HEARTBEAT, HookPhase, NewRevision, Re
 
 /// Moments that nobody has written down yet. Hooks follow each other, so there are never more than a few.
 const MOMENTS: usize = 16;
+/// For each of the two looks at PVCs after an apply. The record gets no heartbeat meanwhile, and must not go stale.
+const CLAIMS_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// What the record is told of while a plan is carried out.
 pub(super) enum Moment {
@@ -167,7 +171,8 @@ impl ReleaseWriter<'_> {
         let kept = Kept { record: &mut record, owner: "", take_over };
         let mut result = operation.keep(kept, plan, prepared, options).await?;
         if !options.cancel.is_cancelled()
-            && let Err(error) = Box::pin(self.cluster.protect_set_claims(application, &plan.objects)).await
+            && let Ok(Err(error)) =
+                timeout(CLAIMS_TIMEOUT, Box::pin(self.cluster.protect_set_claims(application, &plan.objects))).await
         {
             // The operator reports it at its next drift check, and any deletion of the StatefulSet does.
             tracing::debug!(%application, error = error.chain(), "cannot annotate the PVCs of a StatefulSet");
@@ -192,7 +197,12 @@ impl ReleaseWriter<'_> {
 
     /// Adds the PVCs of StatefulSets to a revision that is applied. Returns one that has come back empty meanwhile.
     async fn record_claims(self, record: &mut Record, plan: &Plan) -> Result<Option<ObjectRef>, RecordError> {
-        match self.cluster.review_claims(&record.claim_uids(), &plan.objects).await {
+        let known = record.claim_uids();
+        let Ok(reviewed) = timeout(CLAIMS_TIMEOUT, self.cluster.review_claims(&known, &plan.objects)).await else {
+            tracing::warn!(application = %plan.application, "timed out reading the PVCs of the release");
+            return Ok(None);
+        };
+        match reviewed {
             Ok(review) => {
                 record.take_claim_uids(&review.uids)?;
                 Ok(review.recreated.into_keys().next())

@@ -110,7 +110,7 @@ pub(crate) async fn run(
     let reads = ran.guest.exchanges.iter().filter(|it| it.request.reads_cluster()).count();
     locked(&runner.env.meter).of_hook(hook).reads += reads as u64;
     if matches!(ran.input.trigger, Trigger::Lifecycle(_)) {
-        runner.packages.revisions.note_written(ran.results.iter().map(|(operation, _)| operation.target.clone()));
+        runner.packages.revisions.note_written(ran.results.iter().map(|(operation, _)| operation));
     }
     let is_outage = ran.is_outage;
     let (record, verdict) = ran.record();

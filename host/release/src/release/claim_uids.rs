@@ -53,6 +53,13 @@ pub fn has_lasting_claims(object: &ReleaseObject) -> bool {
     is_stateful_set(&target.gvk) && claim_templates(object).next().is_some() && !deletes_claims(object, "whenScaled")
 }
 
+/// Whether one of these PVCs is beyond the replicas in the manifest of its StatefulSet.
+#[must_use]
+pub fn may_be_scaled_down(set: &Value, claims: &[Value]) -> bool {
+    let mut names = claims.iter().filter_map(|it| it["metadata"]["name"].as_str());
+    names.any(|it| claim_ordinal(set, it).is_some() && !mounts(set, it))
+}
+
 impl ClaimUids {
     /// Whether no PVC is known.
     #[must_use]
@@ -106,6 +113,8 @@ impl ClaimReview {
                     self.uids.insert(namespace, name, earlier);
                     self.recreated.insert(claim_ref(namespace, name.to_owned()), uid.to_owned());
                 }
+                // What a scale-down has left may be deleted.
+                _ if live.is_some_and(|it| !mounts(it, name)) => {}
                 _ => self.uids.insert(namespace, name, uid),
             }
         }
@@ -165,12 +174,13 @@ mod tests {
 
     #[test]
     fn only_a_pvc_that_the_controller_has_created_again_counts() {
-        let cases: [(&[(u64, &str)], &str); 8] = [
+        let cases: [(&[(u64, &str)], &str); 9] = [
             (&[(1, "0:a"), (1, "0:b")], "b"),
             (&[(1, "0:a"), (1, ""), (1, "0:b")], "b"),
             (&[(1, "0:a"), (1, "0:b"), (1, "0:b")], "b"),
             (&[(1, "0:a"), (2, "0:a 1:b")], ""),
             (&[(2, "0:a 1:b"), (1, "0:a"), (2, "0:a 1:c")], ""),
+            (&[(2, "0:a 1:b"), (1, "0:a 1:b"), (2, "0:a 1:c")], ""),
             (&[(1, "0:a"), (1, "0:b:kubectl-create")], ""),
             (&[(1, "0:a"), (1, "0:b:kubectl-create"), (1, "0:c")], "c"),
             (&[(1, "old:a"), (1, "old:b")], ""),

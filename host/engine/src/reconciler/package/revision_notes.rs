@@ -1,9 +1,10 @@
 //! What the release and the lifecycle hooks of an application tell each other.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use barbless_package::identity::ObjectRef;
+use barbless_package::patch_collector::{Action, Operation};
 use barbless_package::run::facts::{RevisionFailure, RevisionPlan};
 use barbless_release::release::Plan;
 use barbless_release::release::transition::{AppliedState, Transition};
@@ -18,7 +19,8 @@ pub(crate) struct RevisionNotes {
     transition: Mutex<Transition>,
     next: Mutex<Option<(RevisionPlan, Arc<Plan>)>>,
     failure: Mutex<Option<RevisionFailure>>,
-    written_by_hooks: Mutex<BTreeSet<ObjectRef>>,
+    /// With whether one of the writes was a deletion.
+    written_by_hooks: Mutex<BTreeMap<ObjectRef, bool>>,
 }
 
 impl RevisionNotes {
@@ -67,13 +69,20 @@ impl RevisionNotes {
 
     /// Whether a lifecycle hook has written this object since the last successful apply.
     pub(crate) fn is_written_by_hook(&self, target: &ObjectRef) -> bool {
-        locked(&self.written_by_hooks).contains(target)
+        locked(&self.written_by_hooks).contains_key(target)
     }
 
-    pub(crate) fn note_written(&self, targets: impl Iterator<Item = ObjectRef>) {
+    /// Whether a lifecycle hook has deleted this object since the last successful apply.
+    pub(crate) fn is_deleted_by_hook(&self, target: &ObjectRef) -> bool {
+        locked(&self.written_by_hooks).get(target) == Some(&true)
+    }
+
+    pub(crate) fn note_written<'a>(&self, operations: impl Iterator<Item = &'a Operation>) {
         let mut written = locked(&self.written_by_hooks);
         let room = WRITTEN_OBJECTS_MAX.saturating_sub(written.len());
-        written.extend(targets.take(room));
+        for operation in operations.take(room) {
+            *written.entry(operation.target.clone()).or_default() |= matches!(operation.action, Action::Delete { .. });
+        }
     }
 
     pub(crate) fn forget_written(&self) {

@@ -12,7 +12,7 @@ use barbless_release::release::revision::{self, Lineage};
 use barbless_release::release::{ReleaseIdentity, ReleaseStatus, integers, revisions};
 use barbless_template::ReleaseState;
 
-use super::{Release, adoption, after_render, generated, repair};
+use super::{Release, adoption, after_render, generated};
 use crate::reconciler::package::values::{configure, follow_helm_values};
 use crate::reconciler::package::{LoadedPackage, renamed};
 use crate::reconciler::records;
@@ -121,6 +121,6 @@ pub(super) fn deployed_claims(release: &Release, history: &[Record]) -> ClaimUse
 /// The PVCs of StatefulSets that the newest record knows. A hook deletes one only after an approval of its own.
 pub(super) fn claim_uids(release: &Release, last: &Record) -> ClaimUids {
     let mut uids = last.claim_uids();
-    uids.retain(|it| !repair::is_written_by_hook(release, it));
+    uids.retain(|it| !release.packages.revisions.is_deleted_by_hook(it));
     uids
 }
