@@ -715,7 +715,9 @@ spec:
                   type: object
                 type: array
               approvalRevokedTime:
-                description: When the ApplicationApproval from Git that covered the installed revision was deleted, RFC 3339.
+                description: >-
+                  When the ApplicationApproval from Git that covered the installed revision was
+                  deleted, RFC 3339.
                 nullable: true
                 type: string
               blockedBy:
@@ -746,6 +748,12 @@ spec:
                     description: The reason code with which the requested rollback is refused.
                     nullable: true
                     type: string
+                  rollbackRevision:
+                    description: The revision of that rollback.
+                    format: uint32
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
                 type: object
               change:
                 description: The newest change.
@@ -875,6 +883,34 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              controllerFinalizers:
+                description: >-
+                  The finalizers that controllers have put on objects. One that no hook declares
+                  any more is removed from them.
+                items:
+                  description: A finalizer that a controller may have put on objects.
+                  properties:
+                    apiVersion:
+                      description: The API version that the controller has watched.
+                      type: string
+                    kind:
+                      description: The kind of the objects.
+                      type: string
+                    name:
+                      description: The name of the finalizer.
+                      type: string
+                    namespace:
+                      description: >-
+                        The namespace of the objects, if the controller of a module has watched only
+                        one.
+                      nullable: true
+                      type: string
+                  required:
+                  - apiVersion
+                  - kind
+                  - name
+                  type: object
+                type: array
               currentVersion:
                 description: The applied package version.
                 nullable: true
@@ -1985,7 +2021,9 @@ spec:
                   type: object
                 type: array
               approvalRevokedTime:
-                description: When the ApplicationApproval from Git that covered the installed revision was deleted, RFC 3339.
+                description: >-
+                  When the ApplicationApproval from Git that covered the installed revision was
+                  deleted, RFC 3339.
                 nullable: true
                 type: string
               blockedBy:
@@ -2016,6 +2054,12 @@ spec:
                     description: The reason code with which the requested rollback is refused.
                     nullable: true
                     type: string
+                  rollbackRevision:
+                    description: The revision of that rollback.
+                    format: uint32
+                    minimum: 0.0
+                    nullable: true
+                    type: integer
                 type: object
               change:
                 description: The newest change.
@@ -2145,6 +2189,34 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              controllerFinalizers:
+                description: >-
+                  The finalizers that controllers have put on objects. One that no hook declares
+                  any more is removed from them.
+                items:
+                  description: A finalizer that a controller may have put on objects.
+                  properties:
+                    apiVersion:
+                      description: The API version that the controller has watched.
+                      type: string
+                    kind:
+                      description: The kind of the objects.
+                      type: string
+                    name:
+                      description: The name of the finalizer.
+                      type: string
+                    namespace:
+                      description: >-
+                        The namespace of the objects, if the controller of a module has watched only
+                        one.
+                      nullable: true
+                      type: string
+                  required:
+                  - apiVersion
+                  - kind
+                  - name
+                  type: object
+                type: array
               currentVersion:
                 description: The applied package version.
                 nullable: true
