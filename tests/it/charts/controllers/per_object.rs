@@ -198,7 +198,7 @@ async fn an_object_waits_for_each_controller_that_declares_its_finalizer() {
     })
     .await;
     assert_eq!(env.config_map("index").await["data"], json!({"dns": "removed", "database": "made"}));
-    edit(&env, "configmaps/a", json!({"data": {"busy": null}})).await;
+    edit(&env, "configmaps/a", json!({"data": {"busy": "nobody"}})).await;
     has(&env, "ConfigMap", "a", "", Value::Null).await;
     is_noted(&env, "database", "removed").await;
 }
