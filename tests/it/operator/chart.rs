@@ -60,7 +60,14 @@ fn the_program_understands_what_the_chart_gives_it() {
         let text = own(objects, "ConfigMap")["data"][key.to_str().unwrap()].as_str().unwrap();
         Configuration::parse("config.yaml", text).unwrap();
         let rules: String = objects.iter().map(|it| it["rules"].to_string()).collect();
-        assert!(!["*", "escalate", "bind"].iter().any(|word| rules.contains(word)), "{rules}");
+        let lists_bindings = json!({
+            "apiGroups": ["rbac.authorization.k8s.io"], "resources": ["clusterrolebindings", "rolebindings"], "verbs": ["list"],
+        });
+        let all_rules = objects.iter().filter_map(|it| it["rules"].as_array()).flatten();
+        let (listing, others): (Vec<&Value>, Vec<&Value>) = all_rules.partition(|it| **it == lists_bindings);
+        assert_eq!(listing.len(), 1, "{rules}");
+        let others = json!(others).to_string();
+        assert!(!["*", "escalate", "bind"].iter().any(|word| others.contains(word)), "{others}");
         assert_eq!(rules.contains(r#""resourceNames":["installer"]"#), objects == &most);
         assert_eq!(rules.contains("mutatingwebhookconfigurations"), objects == &most);
     }
