@@ -34,7 +34,10 @@ fn write_script(fixture: &ReleaseFixture, body: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_operator_checks_the_output() {
-    let fixture = ReleaseFixture::start(Mode::Operator, &[VALUES]).await;
+    let grant = json!({
+        "packages": ["*"], "asRequested": true, "attachments": "Allowed", "attachmentPermissions": permissions(),
+    });
+    let fixture = Box::pin(ReleaseFixture::with_grant(Mode::Operator, &[VALUES], &[], grant)).await;
     fixture.upgrade("", 0).await;
     for (body, _, text) in REFUSED {
         let hook = json!({"name": "script", "script": script("", body), "permissions": permissions()});

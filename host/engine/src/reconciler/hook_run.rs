@@ -133,7 +133,9 @@ impl<'a> Call<'a> {
 
     /// Of a test case, which has no record. The grant applies to the requests that `case` answers.
     pub(crate) fn of_case(callee: Callee<'a>, input: RunInput, case: &'a dyn Responder) -> Result<Box<Self>, Failure> {
-        let mut call = Self::with_input(callee, RunValues::new(callee)?, (input, Digests::default()))?;
+        let mut values = RunValues::new(callee)?;
+        values.derive_from_given(&input.trigger);
+        let mut call = Self::with_input(callee, values, (input, Digests::default()))?;
         call.test_case = Some(case);
         Ok(call)
     }

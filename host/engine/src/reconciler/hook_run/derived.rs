@@ -9,7 +9,9 @@ use barbless_package::reason::Code;
 use barbless_package::run::external::{Exchange, Request};
 use barbless_package::run::facts::{ReleaseChange, RevisionAction, RunTask};
 use barbless_package::run::{RunInput, RunOutcome};
-use barbless_package::values::derived::{Classification, Derived, OutsideInput, Repetition, absolute, may_be_derived};
+use barbless_package::values::derived::{
+    Classification, Derived, Evidence, OutsideInput, Repetition, absolute, may_be_derived,
+};
 use barbless_package::values::{Computed, Values, subchart_defaults};
 use barbless_sandbox::Recorded;
 use serde_json::Value;
@@ -57,13 +59,36 @@ impl<'a> RunValues<'a> {
         Ok(Self { runner, package, component: callee.component()?, hook, derivation: None })
     }
 
-    /// Hides what this hook and later ones have derived, if a run with this trigger can derive values.
-    pub(super) async fn hide_derived(&mut self, trigger: &Trigger) -> Result<(), Failure> {
+    /// The stage of a run with this trigger, if it can derive values.
+    fn deriving_stage(&self, trigger: &Trigger) -> Option<Stage> {
         let Self { runner, package, hook, .. } = *self;
         let mut stages = [Stage::BeforeHelm, Stage::OnStartup].into_iter();
         let stage = stages.find(|it| package.declaration(hook).is_some_and(|own| own.order_at(*it).is_some()));
         let keeps_all = runner.env.id.is_module() || package.follows_addon_operator(hook);
-        let Some(stage) = stage.filter(|it| *trigger == Trigger::Lifecycle(*it) && !keeps_all) else { return Ok(()) };
+        stage.filter(|it| *trigger == Trigger::Lifecycle(*it) && !keeps_all)
+    }
+
+    /// For a test case, whose values count as derived by earlier hooks. Only the run of an attachment can fail by what it
+    /// derives, so no other is repeated.
+    pub(super) fn derive_from_given(&mut self, trigger: &Trigger) {
+        if self.package.attached.is_none() || self.deriving_stage(trigger).is_none() {
+            return;
+        }
+        let Some(mut seen) = self.runner.packages.read_values(Clone::clone) else { return };
+        let given = seen.patches().entries();
+        let all = Derived::from_iter(given.iter().map(|it| (it.change.pointer.clone(), Evidence::Transforms)));
+        let mut earlier = Vec::from_iter(given.iter().map(|it| it.hook.clone()));
+        earlier.dedup();
+        for hook in &earlier {
+            seen.mark_derived(hook, &all);
+        }
+        self.derivation = Some(Box::new(Derivation { seen, earlier }));
+    }
+
+    /// Hides what this hook and later ones have derived, if a run with this trigger can derive values.
+    pub(super) async fn hide_derived(&mut self, trigger: &Trigger) -> Result<(), Failure> {
+        let Self { runner, hook, .. } = *self;
+        let Some(stage) = self.deriving_stage(trigger) else { return Ok(()) };
         let application = runner.packages.current()?;
         let mut earlier = hooks_at(&application, stage);
         let mut hidden = earlier.split_off(earlier.iter().position(|it| it == hook).unwrap_or_default());
