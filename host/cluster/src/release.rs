@@ -367,7 +367,6 @@ impl ReleaseError {
                 "overwrite the fields once with --force-conflicts, remove them from the templates, or take or yield them for \
                  good with the annotation packages.deckhouse.io/field-conflicts",
             ),
-            Self::Immutable { target, .. } if is_job(target) => Some(forecast::RUNNING_JOB_HINT),
             Self::Immutable { .. } => Some(forecast::IMMUTABLE_HINT),
             Self::UnsafeDefinition { source, .. } => Some(source.hint()),
             Self::Remaining { .. } => Some("find out why the controllers behind these finalizers do not release them"),

@@ -316,8 +316,14 @@ async fn neither_an_upgrade_nor_a_rollback_recreates_a_job_that_is_at_work() {
     })
     .await;
 
-    assert!(fixture.upgrade("--set image=second", 1).await.contains("try again when it has ended"));
-    assert!(run(&fixture.env, "rollback web 1 --yes", 1).await.contains("try again when it has ended"));
+    let uid = async || fixture.env.object("batch/v1", "Job", "work").await["metadata"]["uid"].take();
+    let first = uid().await;
+    let said = fixture.upgrade("--set image=second --timeout 15s", 4).await;
+    assert!(said.contains("of an earlier revision still runs"), "{said}");
+    assert_eq!(uid().await, first);
+    let said = run(&fixture.env, "rollback web 1 --yes --timeout 15s", 4).await;
+    assert!(said.contains("of an earlier revision still runs"), "{said}");
+    assert_eq!(uid().await, first);
 }
 
 in_both_modes!(a_password_in_a_variable_is_guarded);

@@ -218,9 +218,13 @@ async fn maintenance_mode_protects_every_kind_and_keeps_its_edits() {
     let operator = env.operator(&[]).await;
     env.install("web", "web", json!({})).await;
     env.ready("web").await;
-    is_protected().await.unwrap_err();
+    is_protected().await.unwrap();
     env.change("web", json!({"maintenance": "NoResourceReconciliation"})).await;
-    eventually("the last apply", is_protected).await;
+    eventually("the last apply", async || {
+        let last = env.cluster.latest_release(&env.id("web")).await.unwrap().unwrap();
+        if last.revision > 1 { is_protected().await } else { Err("no revision for the mode".to_owned()) }
+    })
+    .await;
 
     operator.stop().await;
     let edit = json!({"metadata": {"annotations": {OPTIONS: null}}, "data": {"a": "edited"}});

@@ -91,9 +91,6 @@ pub const IMMUTABLE_HINT: &str = "annotate the object with werf.io/delete-policy
     recreated, or give it another name; to grow the volumes of a StatefulSet, use the annotation \
     packages.deckhouse.io/resize-volumes instead";
 
-/// The remedy if that is a field of a Job.
-pub const RUNNING_JOB_HINT: &str = "a Job is not replaced while it runs; try again when it has ended";
-
 /// Why the step of this object is known to fail.
 #[must_use]
 pub fn refusal(seen: &Foreseen) -> Option<Failure> {
@@ -101,7 +98,6 @@ pub fn refusal(seen: &Foreseen) -> Option<Failure> {
         PlannedChange::Refused { reason, message } => {
             let hint = match Code::parse(reason) {
                 Some(Code::ObjectNotOwned) => Some(NOT_OWNED_HINT),
-                Some(Code::ImmutableField) if seen.target.gvk.kind == "Job" => Some(RUNNING_JOB_HINT),
                 Some(Code::ImmutableField) => Some(IMMUTABLE_HINT),
                 _ => None,
             };
