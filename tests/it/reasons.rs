@@ -79,7 +79,10 @@ fn produced(line: &str) -> Vec<&str> {
         let is_code = !before.ends_with(|it: char| it.is_ascii_alphanumeric()) && is_pascal_case(name);
         // A long call continues on the next line.
         let is_called = after.starts_with('.') || (after.is_empty() && before.trim() != "|");
-        (is_code && is_called).then_some(name)
+        // The status gets these as values: from a row of a table, or as the reason of a condition.
+        let is_in_row = before.trim_start().starts_with('(') && before.ends_with(", ") && after == "),";
+        let is_shown = is_in_row || before.ends_with("condition(");
+        (is_code && (is_called || is_shown)).then_some(name)
     });
     pieces.windows(3).filter(|it| is_produced(it[0], it[2])).map(|it| it[1]).chain(typed).collect()
 }
