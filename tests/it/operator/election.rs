@@ -3,6 +3,7 @@
 use axum::extract::Request;
 use axum::middleware::{Next, from_fn};
 use axum::response::IntoResponse as _;
+use barbless_package::grant::policy::RECORD_KEY_SECRET;
 use futures::StreamExt as _;
 
 use super::*;
@@ -126,6 +127,14 @@ async fn elsewhere(env: &OperatorEnv, suffix: &str) -> (String, String) {
     (format!("--namespace={namespace}"), namespace)
 }
 
+/// The step of the manual that lets a moved operator use the release records.
+async fn copy_record_key(env: &OperatorEnv, namespace: &str) {
+    let key = env.object("v1", "Secret", RECORD_KEY_SECRET).await;
+    let copy =
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": RECORD_KEY_SECRET}, "data": key["data"]});
+    env.request("POST", &format!("/api/v1/namespaces/{namespace}/secrets"), &copy).await.unwrap();
+}
+
 const ALL_LEASES: &str = "/apis/coordination.k8s.io/v1/leases";
 
 /// The API without the Leases of other tests. On a shared control plane, some of them hold a Lease without a claim, like an
@@ -190,6 +199,7 @@ async fn a_second_operator_is_refused_until_the_first_is_removed() {
 
     first.stop().await;
     env.send("DELETE", "apis/coordination.k8s.io/v1", "leases/barbless-scope", &json!({})).await.unwrap();
+    copy_record_key(&env, &trial).await;
     let moved = env.operator_on(env.api.seen_by_the_program(without_other_tests(&env)), &[&flag]).await;
     set_word(&env, "moved").await;
     let refusal = env.operator(&[]).await.ended().await.unwrap_err();
@@ -223,7 +233,8 @@ async fn a_moved_operator_is_not_refused_because_an_unrelated_one_starts_during_
             response
         }
     }));
-    let (moved_flag, _) = elsewhere(&env, "moved").await;
+    let (moved_flag, destination) = elsewhere(&env, "moved").await;
+    copy_record_key(&env, &destination).await;
     let moved = env.operator_on(delaying, &[&moved_flag]).await;
     with_timeout("the list of claims", listed.cancelled()).await;
     let (other_flag, other) = elsewhere(&env, "other").await;
