@@ -34,7 +34,7 @@ const OTHER_WORDS: &[&str] = &[
      ReportFailure Throttled LastOperationScanFinished Loaded MaintenanceMode ManifestsApplied MetadataLoaded ReadyOnFilesystem \
      RequestsAccepted Stalled Verified Active Error Terminating Hook",
     // Rust types in attributes.
-    "Review Value",
+    "Review StoredTrigger Value",
     // Tasks, their steps and their states, as the queues show them.
     "ApplyKubeConfigValues ConvergeModules DiscoverHelmReleases GlobalHookEnableKubernetesBindings \
      GlobalHookEnableScheduleBindings GlobalHookRun GlobalHookWaitKubernetesSynchronization HookRun ModuleDelete \
