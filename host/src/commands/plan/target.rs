@@ -1,11 +1,14 @@
 //! The cluster that a plan is made against.
 
-use std::fs::{File, TryLockError};
+use std::fs::File;
+use std::ops::Bound;
 use std::path::{Path, PathBuf};
 
 use barbless_devcluster::{Config, DevCluster};
 use barbless_engine::report::Report;
 use barbless_package::reason::Code;
+use redb::StorageBackend as _;
+use redb::backends::FileBackend;
 
 use crate::cli::{Connection, Plan};
 use crate::local_cluster;
@@ -114,15 +117,13 @@ fn copy_of(dir: &Path) -> Result<tempfile::TempDir, Report> {
             .hint("create one with barbless dev PACKAGE --data-dir DIR"),
         _ => unusable(&error),
     })?;
-    // As long as this lock is held, nobody can open the cluster and write to it.
-    match file.try_lock_shared() {
-        Ok(()) => {}
-        Err(TryLockError::WouldBlock) => {
-            return Err(Report::new(Code::DataDirInUse.as_str(), "another process has the development cluster open")
-                .at(place)
-                .hint("stop barbless dev first, or plan against its API with --kubeconfig"));
-        }
-        Err(TryLockError::Error(error)) => return Err(unusable(&error)),
+    // As long as this lock is held, nobody can open the cluster and write to it. redb locks byte ranges, which `flock` does not see.
+    let lock = FileBackend::new(file.try_clone().map_err(|error| unusable(&error))?);
+    let is_locked = lock.try_lock_shared_range(Bound::Unbounded, Bound::Unbounded).map_err(std::io::Error::from);
+    if !is_locked.map_err(|error| unusable(&error))? {
+        return Err(Report::new(Code::DataDirInUse.as_str(), "another process has the development cluster open")
+            .at(place)
+            .hint("stop barbless dev first, or plan against its API with --kubeconfig"));
     }
     let copy = tempfile::tempdir().map_err(|error| unusable(&error))?;
     let mut into = File::create(copy.path().join(DATA_FILE)).map_err(|error| unusable(&error))?;
