@@ -208,6 +208,29 @@ async fn the_numbers_of_a_helm_release_keep_their_types_after_an_adoption() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "programs: needs Helm"]
+async fn a_rollback_after_a_failed_adoption_keeps_the_integers_of_helm() {
+    let hook = "{{ if .Values.fails }}{apiVersion: v1, kind: Pod, metadata: {name: check, annotations: {helm.sh/hook: post-upgrade, \
+        devcluster.barbless.dev/run: fail}}, spec: {restartPolicy: Never, containers: [{name: c, image: c}]}}{{ end }}";
+    let (env, own) = new_env().await;
+    let _server = env.serve(env.api.router()).await;
+    write_files(&env, &[("templates/check.yaml", hook)]);
+    if !helm_install(&env, "web", "tag=20261229").await {
+        return;
+    }
+    let upgrade = format!("upgrade web packages/web --reuse-values --yes {own}");
+    let failed = run(&env, &format!("{upgrade} --take-ownership --set fails=true"), 1).await;
+    assert!(failed.contains("HelmHookFailed"), "{failed}");
+
+    let refused = run(&env, "rollback web 2 --yes", 1).await;
+    assert!(refused.contains("RollbackSkipsHook"), "{refused}");
+    run(&env, "rollback web 2 --no-hooks --yes", 0).await;
+    run(&env, &format!("{upgrade} --set fails=false,word=new"), 0).await;
+    let shown = data(&env, "web").await;
+    assert_eq!([&shown["tag"], &shown["word"]], ["int64 20261229", "string new"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "programs: needs Helm"]
 async fn an_adoption_stops_if_the_types_of_its_numbers_cannot_be_found() {
     let hashed = "{apiVersion: v1, kind: ConfigMap, metadata: {name: web-config}, data: {sum: \"{{ printf `%v %v %v` \
                   .Values.a .Values.file .Values.tag | sha256sum }}\"}}";

@@ -389,7 +389,8 @@ async fn a_password_that_moves_to_another_path_is_not_replaced_beside_a_volume()
     }
     let upgrade = "upgrade web web --attach gen.js --no-operator --yes";
     let refused = run(&env, upgrade, 1).await;
-    assert!(refused.contains("generate a new password") && refused.contains("--allow-data-loss"), "{refused}");
+    assert!(refused.contains("Secret/db: password gets a generated value"), "{refused}");
+    assert!(refused.contains("--allow-data-loss"), "{refused}");
     assert_eq!(password(&env).await, first);
     run(&env, &format!("{upgrade} --allow-data-loss"), 0).await;
     assert_ne!(password(&env).await, first);

@@ -102,11 +102,11 @@ fn a_restart_does_not_start_a_refused_rollback_during_a_suspension() {
 }
 
 #[test]
-fn a_rollback_after_a_failed_adoption_keeps_the_integers_of_helm() {
+fn a_refused_rollback_after_a_failed_adoption_keeps_the_integers_of_helm() {
     let volumes = [true, false, false];
     let adopt = Action::Create { version: 3, volumes, drift: "Disabled", auto_rollback: false, take_over: true };
-    let steps = [adopt, Action::Rollback(Some(1)), Action::Version(4)];
-    play(Origin::Helm(Some(HelmNumber::FromSetFlag)), &steps.map(|it| (it, Disruption::None)), "plan with changes");
+    let steps = [adopt, Action::Rollback(Some(2)), Action::Version(4)];
+    play(Origin::Helm(Some(HelmNumber::FromSetFlag)), &steps.map(|it| (it, Disruption::None)), "Helm's integer kept");
 }
 
 #[test]
