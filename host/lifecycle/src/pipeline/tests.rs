@@ -419,10 +419,11 @@ fn maintenance_applies_once_and_leaving_it_applies_again() {
     world.observe(on.with_settings(json!({"a": 1})));
     world.settle();
     assert!(!world.take_log().contains(&"Apply".to_owned()));
+    assert_eq!(world.protections, 1, "the mode begins with one");
     world.now = world.app.wake().unwrap();
     world.send(Event::Tick);
     assert_eq!(world.take_log(), [""; 0], "nothing is restored in maintenance");
-    assert_eq!((world.app.next_drift_check(), world.protections), (None, 1));
+    assert_eq!((world.app.next_drift_check(), world.protections), (None, 2));
     world.observe(input_of("1.0.0").with_settings(json!({"a": 1})));
     world.settle();
     assert!(world.take_log().contains(&"Apply".to_owned()));
