@@ -93,8 +93,8 @@ fn parse(text: &str, nodes: usize, budget: &mut DocumentBudget) -> Result<Json, 
                 column: span.start.col(),
                 ..error
             })?,
-            // What follows a document that is complete is not read.
-            Err(_) if reader.root.is_some() => break,
+            // What follows a document that is complete is not read, unless it makes a key of that document.
+            Err(error) if reader.root.is_some() && !matches!(error.kind(), ErrorKind::MappingValueNotAllowed) => break,
             Err(error) => {
                 let marker = error.marker();
                 let end = text.char_indices().nth(marker.index()).map_or(text.len(), |(at, _)| at);
@@ -121,7 +121,7 @@ fn follows_quoted_scalar(error: &ScanError) -> bool {
 fn message(error: &ScanError, text: &str, at: usize) -> String {
     let info = error.info();
     let line = error.marker().line();
-    let last_line = || text.matches('\n').count() + 1;
+    let end_line = text.lines().count() + 1;
     let separator = |open: &char| match open {
         '[' => "did not find expected ',' or ']'",
         _ => "did not find expected ',' or '}'",
@@ -133,9 +133,14 @@ fn message(error: &ScanError, text: &str, at: usize) -> String {
             return format!("yaml: unknown anchor '{name}' referenced");
         }
         ErrorKind::UnexpectedCharacter { .. } => (line, "found character that cannot start any token"),
-        ErrorKind::SimpleKeyExpected => (line, "could not find expected ':'"),
-        ErrorKind::UnclosedQuotedScalar => (last_line(), "found unexpected end of stream"),
-        ErrorKind::UnclosedFlowCollection { open } => (last_line(), separator(open)),
+        ErrorKind::SimpleKeyExpected => {
+            (line_after_key(text, line, error.marker().col()).unwrap_or(end_line), "could not find expected ':'")
+        }
+        ErrorKind::UnclosedQuotedScalar => (line, "found unexpected end of stream"),
+        ErrorKind::UnclosedFlowCollection { .. } if text.trim_end().ends_with(['[', '{', ',']) => {
+            (end_line, "did not find expected node content")
+        }
+        ErrorKind::UnclosedFlowCollection { open } => (end_line, separator(open)),
         ErrorKind::MismatchedFlowCollectionEnd { open, .. } => (line, separator(open)),
         ErrorKind::ExpectedFlowSequenceSeparator => (line, separator(&'[')),
         _ if follows_quoted_scalar(error) => (line, "did not find expected key"),
@@ -149,6 +154,12 @@ fn message(error: &ScanError, text: &str, at: usize) -> String {
         return if line > 0 { format!("yaml: line {line}: {known}") } else { format!("yaml: {known}") };
     }
     positioned(line, known)
+}
+
+/// The next line that does not continue a key. Only there does libyaml notice that the key has no colon.
+fn line_after_key(text: &str, line: usize, column: usize) -> Option<usize> {
+    let ends_key = |it: &str| it.find(|c| c != ' ').is_some_and(|at| at <= column && !it[at..].starts_with('#'));
+    text.lines().skip(line).position(ends_key).map(|after| line + after + 1)
 }
 
 fn positioned(line: usize, problem: &str) -> String {
@@ -489,6 +500,20 @@ mod tests {
                 expected,
                 "{scalar:?}"
             );
+        }
+    }
+
+    /// The messages are those of Helm 4.
+    #[test]
+    fn common_mistakes_have_the_messages_of_go_yaml() {
+        for (text, expected) in [
+            ("a:|\n  x\n  y\nb: 1\n", "yaml: line 4: mapping values are not allowed in this context"),
+            ("a: 1\nb 2\n  3\nc: 4\n", "yaml: line 4: could not find expected ':'"),
+            ("a: 1\nb 2\n", "yaml: line 3: could not find expected ':'"),
+            ("a: [", "yaml: line 1: did not find expected node content"),
+            ("a: [1", "yaml: line 1: did not find expected ',' or ']'"),
+        ] {
+            assert_eq!(read(text, 100, &mut DocumentBudget::new(1 << 20)).unwrap_err().message, expected, "{text}");
         }
     }
 
