@@ -383,6 +383,9 @@ fn allows_read(grant: &Grant, wanted: &Wanted<'_>) -> Decision {
             let why = "the kind is namespaced";
             deny(Code::ForeignNamespace.as_str(), &what, why, "name the namespace, for example .Release.Namespace")
         }
+        (Place::AllNamespaces, Decision::Deny(denial)) if !application.is_module() => {
+            Decision::Deny(Denial { reason: Code::ForeignNamespace.as_str().to_owned(), ..denial })
+        }
         (Place::Namespace(other), Decision::Deny(denial)) if !application.may_enter(other) => {
             match application.is_module() {
                 true => out_of_reach(application, &what, other),
