@@ -218,6 +218,10 @@ impl RecordedCluster {
 
     /// Starts the current operator with the recorded configuration and OCI layout.
     async fn operator(&self, flags: &[&str]) -> TestOperator {
+        // With an empty cache, that takes longer than a test waits for a status.
+        static INTERPRETERS: tokio::sync::OnceCell<()> = tokio::sync::OnceCell::const_new();
+        INTERPRETERS.get_or_init(|| Box::pin(compile_interpreters())).await;
+
         let config = self.operator_config.display().to_string();
         let packages = self.state.path("packages");
         let command = ["barbless", "operator", "--install-crds", "--lease-duration=10m"];
