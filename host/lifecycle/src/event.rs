@@ -167,7 +167,7 @@ pub enum Answer {
     /// A rollback is done, or a load has found one, and its inputs take the place of those in the spec.
     Restored(std::sync::Arc<barbless_release::application::hold::RestoredInputs>),
     /// The templates were rendered.
-    Rendered(Rendered, RenderedPlan),
+    Rendered(Box<Rendered>, RenderedPlan),
     /// The objects were compared with the release.
     Drifted(DriftReport),
     /// The result of a drift correction.

@@ -385,9 +385,10 @@ impl SchedulerSimulation {
             (_, Work::CheckEnabled { platform }) if platform.modules.contains_key(self.members[index].1.shuns) => {
                 Answer::Requirements(vec!["not beside that".to_owned()])
             }
-            (_, Work::Render { .. }) => {
-                Answer::Rendered(Rendered { digest: String::new(), released: None, missing: 0 }, Default::default())
-            }
+            (_, Work::Render { .. }) => Answer::Rendered(
+                Box::new(Rendered { digest: String::new(), released: None, missing: 0 }),
+                Default::default(),
+            ),
             (_, Work::PersistSuspension { step }) => {
                 self.members[index].1.recorded.suspension_step = *step;
                 Answer::Persisted(*step)

@@ -147,9 +147,9 @@ impl World {
             }),
             Work::CheckRequirements => Answer::Requirements(vec![]),
             Work::RunHook { .. } => Answer::HookRan { values_changed: false },
-            Work::KeepFinalizers { work } => Answer::of_finalizers(&work),
+            Work::KeepFinalizers { work } => Answer::of_finalizers(work),
             Work::Render { maintenance, .. } => Answer::Rendered(
-                Rendered { digest: self.digest.clone(), released: self.released.clone(), missing: 0 },
+                Box::new(Rendered { digest: self.digest.clone(), released: self.released.clone(), missing: 0 }),
                 RenderedPlan::new(std::sync::Arc::new(*maintenance)),
             ),
             Work::Apply(plan) => {

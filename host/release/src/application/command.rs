@@ -37,7 +37,7 @@ pub struct CommandRequest {
     pub user: Option<String>,
     /// The request with `--rollback-on-failure` that a rollback has overwritten. It applies again if the rollback is refused.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub replaces: Option<Box<CommandRequest>>,
+    pub replaces: Option<Box<Self>>,
 }
 
 /// What the operator needs to undo an upgrade whose command has ended early.

@@ -159,8 +159,7 @@ fn looping_jq_programs_are_preempted_for_a_hook() {
 
 #[test]
 fn a_run_waits_for_memory_that_other_work_holds() {
-    let mut resources = Resources::default();
-    resources.memory = "48Mi".parse().unwrap();
+    let resources = Resources { memory: "48Mi".parse().unwrap(), ..Resources::default() };
     let sandbox = Sandbox::with_resources(Config { pooling: false, ..config(Compiler::InProcess) }, resources).unwrap();
     let grows = wait(sandbox.load(Guest::run("(memory.grow (i32.const 40)) drop").component())).unwrap();
     let quick = wait(sandbox.load(Guest::run("").component())).unwrap();
@@ -178,8 +177,7 @@ fn a_run_waits_for_memory_that_other_work_holds() {
 
 #[test]
 fn the_output_of_a_run_is_memory_of_its_namespace_until_it_is_dropped() {
-    let mut resources = Resources::default();
-    resources.memory = "48Mi".parse().unwrap();
+    let resources = Resources { memory: "48Mi".parse().unwrap(), ..Resources::default() };
     let sandbox = Sandbox::with_resources(Config { pooling: false, ..config(Compiler::InProcess) }, resources).unwrap();
     let object = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"}, "a": vec![json!({"": 0}); 2000]});
     let apply = "local.get $patches {object} i32.const 0 i32.const 0 i32.const 0 i32.const 0 call $apply";

@@ -356,7 +356,7 @@ impl DryRunPerformer {
                     }
                 }
                 // The plan is the result.
-                Answer::Rendered(facts, RenderedPlan::default())
+                Answer::Rendered(Box::new(facts), RenderedPlan::default())
             }
             // The gate has its turn when the dry run has ended.
             Work::Admit(_) => {

@@ -109,7 +109,7 @@ fn call<'a>(parts: &'a Parts, intent: &'a Intent, work: Work, stop: &'a Stop) ->
             comparison::render(release, intent, maintenance, take_over)
                 .await
                 .map_or_else(Answer::Failed, |(rendered, planned)| {
-                    Answer::Rendered(rendered, RenderedPlan::new(planned))
+                    Answer::Rendered(Box::new(rendered), RenderedPlan::new(planned))
                 })
         }),
         Work::Admit(plan) => Box::pin(apply::admit(release, intent, plan, token).unwrap_or_else(identity)),

@@ -313,7 +313,7 @@ impl Operator {
                 if rendered.released.as_ref().is_some_and(|it| it.deployed) {
                     self.report_health();
                 }
-                Answer::Rendered(rendered, Default::default())
+                Answer::Rendered(Box::new(rendered), Default::default())
             }
             Work::CheckDrift | Work::CheckDeployed => {
                 Answer::Drifted(DriftReport { missing: release.lacks_object.into(), ..DriftReport::default() })

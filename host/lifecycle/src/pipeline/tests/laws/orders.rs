@@ -106,7 +106,7 @@ impl Orders {
             FinalizerWork::Add(change) | FinalizerWork::Remove(change) => {
                 let key = (change.target.namespace.clone(), change.target.name.clone());
                 let Some(order) = self.live.get(&key).filter(|it| it.uid == change.uid) else {
-                    return Ok(Answer::of_finalizers(&work));
+                    return Ok(Answer::of_finalizers(work));
                 };
                 match work {
                     FinalizerWork::Remove(_) if order.served_with.is_some() => {
@@ -127,7 +127,7 @@ impl Orders {
                 }
             }
         }
-        Ok(Answer::of_finalizers(&work))
+        Ok(Answer::of_finalizers(work))
     }
 
     /// Whether each has had its run with these inputs, and has only the finalizer of their version.
