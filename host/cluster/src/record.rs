@@ -64,7 +64,7 @@ pub use suspended::SuspendedRelease;
 pub use takeover::{HelmMarks, HelmRelease, helm_marks};
 pub(crate) use takeover::{HookIdentity, hook_identity};
 
-/// How often [`Cluster::release_heartbeat`] is to be called.
+/// How often `Cluster::release_heartbeat` is to be called.
 pub const HEARTBEAT: Duration = Duration::from_secs(10);
 
 /// One revision of a release.

@@ -43,7 +43,7 @@ pub struct Situation<'a> {
     pub generation: i64,
     /// The version that was last applied completely.
     pub installed: Option<&'a str>,
-    /// The progress, after the application was told the result of [`UpdateStatus::apply_to`].
+    /// The progress, after the application was told the result of [`UpdateStatus::select`].
     pub rollout: &'a Rollout,
     /// Absent until the catalog is known.
     pub offers: Option<&'a Offers>,

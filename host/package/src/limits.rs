@@ -212,7 +212,7 @@ pub const TERMINATING_HOOK_ATTEMPTS: u32 = 3;
 /// Objects of one cluster-wide binding whose failed filter is retried. Others are filtered again when they change.
 pub const FILTER_RETRY_OBJECTS: usize = 64;
 /// Tasks in one queue. There is at most one for each schedule, and for events and synchronization of each hook, so
-/// [`HOOKS_PER_PACKAGE`] and [`BINDINGS_PER_PACKAGE`] are bounds of it, with room to spare.
+/// [`HOOKS_PER_PACKAGE`] and `BINDINGS_PER_PACKAGE` are bounds of it, with room to spare.
 pub const QUEUE_TASKS: usize = 4096;
 /// Hooks in one package.
 pub const HOOKS_PER_PACKAGE: usize = 1000;

@@ -462,7 +462,7 @@ pub(crate) fn plan_across_namespaces(
     plan_with(input, PlanOptions::default(), scope_of, outside_allowed)
 }
 
-/// As [`plan_across_namespaces`], with options.
+/// As [`plan`], with options. `outside_allowed` also decides about an application's objects in other namespaces.
 ///
 /// # Errors
 /// As [`plan`].

@@ -20,7 +20,7 @@ pub struct Endpoint {
     pub description: String,
 }
 
-/// The addresses of the marked Ingresses, HTTPRoutes and ServiceAccounts, at most [`STATUS_URLS`].
+/// The addresses of the marked Ingresses, HTTPRoutes and ServiceAccounts, at most `STATUS_URLS`.
 pub fn endpoints<'a>(objects: impl IntoIterator<Item = &'a Value>) -> Vec<Endpoint> {
     let (objects, mut found) = (Vec::from_iter(objects), Vec::new());
     for &object in &objects {

@@ -92,7 +92,7 @@ impl Document {
         Ok(builder.finish(value))
     }
 
-    /// The value of [`Self::parse_lenient`], within a budget.
+    /// The value of a file by Helm's rules for `values.yaml`, within a budget.
     ///
     /// # Errors
     /// As [`Self::parse_all`].
@@ -103,7 +103,8 @@ impl Document {
     /// The values of all documents of a text that are not empty.
     ///
     /// # Errors
-    /// As [`Self::parse_lenient`]. A problem about the size or the nesting has the reason `FileTooLarge`, and quotes no text.
+    /// The text is malformed, larger than 5 MiB, or takes more than 64 MiB once it is parsed. A problem about the size or the
+    /// nesting has the reason `FileTooLarge`, and quotes no text.
     pub fn parse_all(file: &str, text: &str) -> Result<Vec<Value>, Vec<Problem>> {
         Self::parse_all_within(file, text, &mut DocumentBudget::new(FILE_MEMORY_BYTES))
     }

@@ -78,7 +78,7 @@ impl<'a> Review<'a> {
         review
     }
 
-    /// The result of a hook's operation. See [`needs_of_change`].
+    /// The result of a hook's operation. See `needs_of_change`.
     #[must_use]
     pub fn of_change(target: &'a ObjectRef, before: Option<&Value>, after: &Value) -> Self {
         let old = before.map(|it| References::of(target, it).searches).unwrap_or_default();

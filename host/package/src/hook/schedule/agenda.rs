@@ -73,7 +73,7 @@ impl<T> Agenda<T> {
 
     /// What is due at this moment; times that were missed are made up for by one.
     ///
-    /// Schedules follow the clock: if it was set back by more than [`CLOCK_SET_BACK`], the times after the new moment
+    /// Schedules follow the clock: if it was set back by more than `CLOCK_SET_BACK`, the times after the new moment
     /// count, those that come again included. By less, each time counts once.
     pub fn due(&mut self, now_unix_ms: i64) -> Vec<&T> {
         self.occurrences(now_unix_ms).into_iter().map(|(what, _)| what).collect()
