@@ -28,9 +28,11 @@ pub(super) const SCENARIOS: &[&str] = &[
 /// The scenarios that depend on how a real API server behaves: its admission, authorization, field ownership and controllers.
 /// The part `real` repeats only these, and `real-all` every scenario.
 pub(super) const NEED_A_REAL_SERVER: &[&str] = &[
+    "charts::controllers::a_hook_leaves_the_fields_of_another_with_the_manager_that_they_once_shared",
     "charts::controllers::a_hook_takes_over_its_fields_from_the_manager_that_all_hooks_once_shared",
     "charts::controllers::per_object::a_finalizer_goes_with_its_declaration_also_from_an_adopted_object_and_without_the_permission",
     "charts::controllers::per_object::an_object_waits_for_each_controller_that_declares_its_finalizer",
+    "charts::empty_volumes::a_claim_that_its_stateful_set_has_recreated_needs_approval::",
     "hooks::evictions::",
     "hooks::patches::",
     "hooks::pod_security::",
