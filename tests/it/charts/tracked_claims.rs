@@ -125,7 +125,7 @@ async fn a_plan_names_the_patches_and_makes_none() {
     create_claim(env, "data-db-0").await;
     create_claim(env, "data-other-0").await;
     assert_eq!(planned_patches(&fixture, json!({}), 0).await, ["data-db-0"]);
-    // A revision can create more PVCs, so its plan names the StatefulSet.
+    // The plan of a revision names the StatefulSet.
     assert_eq!(planned_patches(&fixture, json!({"replicas": 2}), 3).await, ["db"]);
 
     let removal = json!({"metadata": {"annotations": {OPTIONS: null}}});
@@ -140,6 +140,8 @@ async fn a_plan_names_the_patches_and_makes_none() {
     eventually("the ConfigMap", async || (options_of_notes().await == PROTECTED).then_some(()).ok_or_else(String::new))
         .await;
     assert_eq!(planned_patches(&fixture, json!({}), 0).await, [""; 0]);
+    // Only a StatefulSet that changes can create more PVCs.
+    assert_eq!(planned_patches(&fixture, json!({"replicas": 2}), 3).await, [""; 0]);
 }
 
 /// The names of the objects in the notes of a plan that gives the Application these settings.

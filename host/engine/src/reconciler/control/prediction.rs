@@ -189,7 +189,7 @@ impl Prediction {
                 notes.extend(planned.repairs.edit_notes(&foreseen));
             }
             protection::annotate_recreated(&run.corrected, &mut foreseen);
-            notes.extend(Box::pin(protection::notes(cluster, planned, run.applies)).await?);
+            notes.extend(Box::pin(protection::notes(cluster, planned, &foreseen, run.applies)).await?);
         }
         let writer = Writer::new(subject.show_secrets, &run, &foreseen, &redactor.secrets());
         let secrets = Arc::clone(&writer.secrets);

@@ -8,14 +8,34 @@ use crate::reconciler::release::planning::Planned;
 
 const ANNOTATIONS: &str = "the annotations against Argo CD's pruning";
 
-pub(super) async fn notes(cluster: &Cluster, planned: &Planned, applies: bool) -> Result<Vec<String>, Error> {
+pub(super) async fn notes(
+    cluster: &Cluster,
+    planned: &Planned,
+    foreseen: &[Foreseen],
+    applies: bool,
+) -> Result<Vec<String>, Error> {
     let Planned { plan, prunable, .. } = planned;
     if applies {
-        let sets = plan.objects.iter().filter(|it| !claim_labels(&it.object).is_empty());
-        return Ok(sets.map(|it| format!("any unprotected PVC of {} gets {ANNOTATIONS}", it.target)).collect());
+        let mut notes = Vec::new();
+        for set in &plan.objects {
+            if claim_labels(&set.object).is_empty() {
+                continue;
+            }
+            let may_create_claims = !foreseen.iter().any(|it| it.target == set.target && keeps_spec(it));
+            if may_create_claims
+                || !cluster.prunable_set_claims(&plan.application, std::slice::from_ref(set)).await?.is_empty()
+            {
+                notes.push(format!("any unprotected PVC of {} gets {ANNOTATIONS}", set.target));
+            }
+        }
+        return Ok(notes);
     }
     let claims = cluster.prunable_set_claims(&plan.application, &plan.objects).await?;
     Ok(prunable.iter().chain(&claims).map(|it| format!("{it} gets {ANNOTATIONS}")).collect())
+}
+
+fn keeps_spec(seen: &Foreseen) -> bool {
+    matches!((&seen.before, &seen.after), (Some(before), Some(after)) if before["spec"] == after["spec"])
 }
 
 /// A repair adds the annotations to the objects that it creates.
