@@ -53,9 +53,6 @@ const OTHER_WORDS: &[&str] = &[
     "LS0tLS1CRUdJTi",
 ];
 
-/// Released codes for conditions that are no errors any more.
-const DEPRECATED: [&str; 2] = ["FailurePoliciesDiffer", "QueuesDiffer"];
-
 /// Codes that `format!` builds: the code, the format string, and the literal that fills it.
 const COMPOSED: [[&str; 3]; 2] = [
     ["KubernetesVersionUnmet", "{reason}Unmet", "KubernetesVersion"],
@@ -140,7 +137,7 @@ fn every_code_in_the_table_is_emitted() {
         None => literals.contains_key(code),
     };
     let unused: Vec<_> = Reason::all().map(|it| it.code).filter(|code| !is_emitted(code)).collect();
-    assert_eq!(unused, DEPRECATED, "nothing emits these");
+    assert!(unused.is_empty(), "nothing emits these: {unused:?}");
     assert!(COMPOSED.iter().all(|it| Reason::find(it[0]).is_some()));
 }
 

@@ -11,7 +11,8 @@ use super::*;
 use crate::support::{async_barbless_command, operator_log};
 
 /// The reason codes that a release had, and the flags as `COMMAND FLAG`. The changelog has an upgrade step for each.
-const REMOVED: &[&str] = &["barbless render --random", "HookErasesFields", "HooksIgnored"];
+const REMOVED: &[&str] =
+    &["barbless render --random", "FailurePoliciesDiffer", "HookErasesFields", "HooksIgnored", "QueuesDiffer"];
 
 /// The commands that are now below `barbless debug`.
 const MOVED_TO_DEBUG: &[&str] = &["dump", "inspect", "queue", "scheduler", "snapshots"];

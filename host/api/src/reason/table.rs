@@ -1,4 +1,4 @@
-//! Every reason code that Barbless emits, by area and then by name. A released code is never removed or renamed.
+//! Every reason code that Barbless emits, by area and then by name.
 
 use super::ExitClass::{Denied, Failed, Interrupted, NotFound, TimedOut, Usage};
 use super::{Area, row};
@@ -267,7 +267,6 @@ reasons! {
             .fix("Remove the key."),
         DuplicateBinding(Failed, "The same binding, or the same webhook, is declared twice."),
         DuplicateHook(Failed, "Two hooks of the package have the same name."),
-        FailurePoliciesDiffer(Failed, "Deprecated and not reported: each binding has its own `allowFailure`."),
         FilterMissing(Failed, "A binding uses the component's filter, but the component exports none.")
             .fix("Export a filter, or list the fields to keep."),
         NoBindings(Failed, "A hook has no bindings, so it would never run.")
@@ -275,7 +274,6 @@ reasons! {
         NoHooks(Failed, "A component declares no hooks.").fix("Add a hook, or remove the component."),
         NotOffered(Failed, "An application declares a webhook; only modules can.")
             .fix("Move the hook to a module."),
-        QueuesDiffer(Failed, "Deprecated and not reported: each binding has its own queue."),
         TooManyBindings(Failed, "A hook or a package has more bindings or webhooks than the limit."),
         TooManyHooks(Failed, "The package has more hooks than the limit."),
         TooManySelectors(Failed, "A selector or list in a binding has more entries than the limit."),
