@@ -14,6 +14,7 @@ const GROWTH_SLACK: usize = 4096;
 /// * Comments are removed, including those with no space before the `#`.
 /// * The escape `\'` becomes `'`, and `*alias:` becomes `*alias :`.
 /// * Plain scalars that only go-yaml reads as strings are quoted, such as the dash in `[cat, -]`.
+/// * Decimal integers of more than 64 bits get the tag `!!float`.
 ///
 /// Returns `None` if nothing changes, if a quote or bracket is unbalanced, or if the result would be too large.
 #[must_use]
@@ -184,8 +185,17 @@ impl Scanner<'_> {
         if (self.flow_depth > 0 && ends_with_indicator) || needs_quotes(&self.output[start..]) {
             let scalar = String::from_utf8(self.output.split_off(start)).ok()?;
             self.output.extend(format!("'{}'", scalar.replace('\'', "''")).bytes());
+        } else if is_wide_integer(&self.output[start..], 10) && self.peek(0) != Some(b':') && !self.has_tag(start) {
+            self.output.splice(start..start, *b"!!float ");
         }
         Some(())
+    }
+
+    /// Whether a tag precedes the scalar that starts at this place in the output.
+    fn has_tag(&self, start: usize) -> bool {
+        let before = self.output[..start].trim_ascii_end();
+        let word = before.rsplit(|byte| is_whitespace(*byte) || b",[{".contains(byte)).next();
+        word.is_some_and(|it| it.starts_with(b"!"))
     }
 
     fn ends_plain_scalar(&self, offset: usize) -> bool {
@@ -281,9 +291,19 @@ impl Scanner<'_> {
     }
 }
 
-/// Whether a plain scalar is a string only to go-yaml: it starts with a BOM, or overflows a float like the Git hash `1234e567`.
+/// Whether a plain scalar is a string only to go-yaml: it starts with a BOM, overflows a float like the Git hash `1234e567`, or is
+/// hexadecimal and has more than 64 bits.
 fn needs_quotes(scalar: &[u8]) -> bool {
     str::from_utf8(scalar).is_ok_and(|text| text.starts_with('\u{feff}') || text.parse().is_ok_and(f64::is_infinite))
+        || scalar.strip_prefix(b"0x").is_some_and(|digits| is_wide_integer(digits, 16))
+}
+
+/// Whether the parser reads these digits as an integer of 128 bits, which JSON cannot hold.
+fn is_wide_integer(digits: &[u8], radix: u32) -> bool {
+    str::from_utf8(digits).is_ok_and(|text| match text.starts_with('-') {
+        true => i128::from_str_radix(text, radix).is_ok_and(|it| i64::try_from(it).is_err()),
+        false => u128::from_str_radix(text, radix).is_ok_and(|it| u64::try_from(it).is_err()),
+    })
 }
 
 fn is_blank(byte: u8) -> bool {

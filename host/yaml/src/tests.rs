@@ -27,6 +27,14 @@ fn many_comments_and_aliases_are_accepted() {
 }
 
 #[test]
+fn an_integer_of_more_than_64_bits_is_what_go_yaml_makes_of_it() {
+    let text = "a: [18446744073709551621, -9223372036854775809, 18446744073709551615]\n\
+        b: 0x123456789abcdef01\nc: !!str 18446744073709551621\n";
+    let numbers = json!([2_f64.powi(64), -(2_f64.powi(63)), u64::MAX]);
+    assert_eq!(read(text), json!({"a": numbers, "b": "0x123456789abcdef01", "c": "18446744073709551621"}));
+}
+
+#[test]
 fn a_typed_field_accepts_a_quoted_number_or_boolean() {
     assert_eq!(from_str::<(u16, bool)>("['8080', \"true\"]", Options::default()).unwrap(), (8080, true));
     assert_eq!(read("['8080', \"true\"]"), json!(["8080", "true"]));
