@@ -367,8 +367,11 @@ impl App {
             // The Secret may have been deleted.
             return self.repair_without_attempt(now, out);
         }
-        if matches!(&answer, Answer::Drifted(report) if report.is_prunable) {
-            self.protection.request(now);
+        if let Answer::Drifted(report) = &answer {
+            self.protection.note_checked(now);
+            if report.is_prunable {
+                self.protection.request(now);
+            }
         }
         let latitude = self.drift_latitude();
         match self.corrections.answered(answer, latitude, now, out) {

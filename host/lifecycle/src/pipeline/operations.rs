@@ -259,6 +259,7 @@ impl App {
     pub(super) fn plan_drift_check(&mut self, now: Time) {
         if !self.inputs.is_in_maintenance() && (self.has_release || self.is_change_waiting()) {
             self.drift.plan(now);
+            self.protection.follow_planned_check(self.intervals.restoration, now);
         }
     }
 

@@ -17,6 +17,8 @@ const RETRY: Duration = Duration::from_secs(60);
 pub(super) struct ProtectionTimes {
     requested: Option<Time>,
     regular: Option<Time>,
+    /// Since when no drift check has looked at the annotations.
+    unchecked_since: Option<Time>,
 }
 
 impl ProtectionTimes {
@@ -36,6 +38,20 @@ impl ProtectionTimes {
 
     pub(super) fn request(&mut self, now: Time) {
         self.requested.get_or_insert(now);
+    }
+
+    pub(super) fn note_checked(&mut self, now: Time) {
+        self.unchecked_since = Some(now);
+    }
+
+    /// Each reconciliation puts the next drift check off, so frequent ones leave none. This stands in for those checks, which
+    /// are at most a quarter more than `interval` apart.
+    pub(super) fn follow_planned_check(&mut self, interval: Duration, now: Time) {
+        let since = *self.unchecked_since.get_or_insert(now);
+        if since.after(interval.saturating_add(interval / 2)) <= now {
+            self.request(now);
+            self.note_checked(now);
+        }
     }
 
     /// Whether it is due now. `interval` is that of the regular ones, and absent once the application is gone.
