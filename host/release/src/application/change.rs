@@ -273,6 +273,12 @@ impl ChangeLog {
 
     /// Forgets a request for a rollback that was removed during the current change. Returns whether it has been made again.
     fn forget_cleared_rollback(&mut self, input: &ApplicationInput) -> bool {
+        // The change has its place back from a refused rollback, so that request is newer than the removal.
+        if input.requests.rollback_to.is_some_and(|it| self.refusal_of(it).is_some())
+            && self.current.as_ref().is_some_and(|it| it.phase != ChangePhase::Refused)
+        {
+            return false;
+        }
         let current = self.current.as_mut().filter(|it| input.requests.rollback_cleared.as_ref() == Some(&it.id));
         let Some((current, id)) = current.zip(input.requests.rollback_to.map(rollback_id)) else { return false };
         current.requests.retain(|it| *it != id);

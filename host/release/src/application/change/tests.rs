@@ -118,6 +118,17 @@ fn a_refused_rollback_gives_the_change_before_it_its_place_and_its_options_back(
 }
 
 #[test]
+fn a_rollback_stays_refused_if_an_earlier_one_was_cleared_during_the_same_change() {
+    let upgrade = input(2, "b");
+    let id = after(&[&upgrade]).current.unwrap().id;
+    let mut refused = with_rollback(9, upgrade.clone());
+    refused.requests.rollback_cleared = Some(id.clone());
+    let mut log = after_refusal(&[&upgrade, &refused]);
+    assert_eq!(log.receive(&refused, true, NOW), Transition::None);
+    assert_eq!(log.unfinished().unwrap().id, id);
+}
+
+#[test]
 fn a_refusal_ends_only_with_its_annotation_or_a_newer_change() {
     let first = input(1, "a");
     let refused = with_rollback(9, first.clone());
