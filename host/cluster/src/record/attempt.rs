@@ -35,6 +35,9 @@ pub struct ChangeAttempt {
     pub deleted_secrets: Arc<Mutex<DeletedSecrets>>,
     /// The PVCs that it must not go on without.
     pub expected_claims: ExpectedClaims,
+    /// The missing objects that are the reason for the revision, and that its Helm hooks may need. They come back only once it has
+    /// a record, without which the next process would not know that it is due.
+    pub repaired_first: Vec<ObjectRef>,
     /// How often a hook may fail for the request.
     pub retry_limit: RetryLimit,
     /// When it times out.

@@ -267,6 +267,22 @@ impl ReleaseOperation<'_> {
         Ok(())
     }
 
+    /// Recreates the objects of [`ChangeAttempt::repaired_first`]. Returns what is there afterwards.
+    async fn after_repair(
+        &self,
+        plan: &Plan,
+        options: &ReleaseOptions,
+        prepared: Prepared,
+        take_over: bool,
+    ) -> Result<Prepared, ReleaseError> {
+        let Some(attempt) = self.attempt.filter(|it| !it.repaired_first.is_empty()) else { return Ok(prepared) };
+        for object in plan.objects.iter().filter(|it| attempt.repaired_first.contains(&it.target)) {
+            let recreation = self.cluster.recreate_object(&plan.application, object, &self.policy.protection);
+            options.cancel.run_until_cancelled(Box::pin(recreation)).await.ok_or(ReleaseError::Cancelled)??;
+        }
+        Box::pin(self.prepare(plan, options, take_over)).await
+    }
+
     /// Carries a plan out while the record gives signs of life and is told of hooks. Says how the plan ended.
     ///
     /// # Errors
@@ -287,6 +303,7 @@ impl ReleaseOperation<'_> {
         self.report_running_hooks(&journal);
         let recorder = ReleaseRecorder { moments: Some(told), journal: Arc::new(Mutex::new(journal)) };
         let attempt = async {
+            let prepared = Box::pin(self.after_repair(plan, &options, prepared, take_over)).await?;
             let prepared = Box::pin(self.after_earlier_hooks(plan, &options, prepared, &recorder, take_over)).await?;
             if take_over {
                 self.adopt(plan, &options.manager).await?;

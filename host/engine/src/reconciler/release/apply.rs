@@ -7,6 +7,7 @@ use barbless_cluster::{Applied, Change, DeployError, ExpectedHistory, NewRevisio
 use barbless_lifecycle::effect::RenderedPlan;
 use barbless_lifecycle::event::{Answer, Failure};
 use barbless_lifecycle::gate::AdmittedPlan;
+use barbless_package::identity::ObjectRef;
 use barbless_package::limits;
 use barbless_package::reason::Code;
 use barbless_package::values::Patches;
@@ -52,6 +53,8 @@ pub(super) struct RevisionContent<'a> {
     pub(super) outputs: BTreeMap<String, String>,
     pub(super) identity: Option<ReleaseIdentity>,
     pub(super) rules: Vec<conflict::Rule>,
+    /// See [`barbless_cluster::ChangeAttempt::repaired_first`].
+    pub(super) repaired_first: &'a [ObjectRef],
 }
 
 /// Passes the plan of a render through the gate.
@@ -107,6 +110,7 @@ pub(crate) async fn apply(
     }
     let settings = release.packages.documents().settings;
     let patches = release.packages.patches();
+    let repaired_first = repair::needed_by_own_hooks(release, &planned);
     let content = RevisionContent {
         action: match planned.plan.action {
             ReleaseAction::Install => history::Action::Install,
@@ -127,6 +131,7 @@ pub(crate) async fn apply(
         outputs: patches.outputs(),
         identity: Some(identity),
         rules: planned.conflict_rules(intent)?,
+        repaired_first: &repaired_first,
     };
     let expected = release.cache().lasting.clone().filter(|_| planned.follows_success).unwrap_or_default();
     let applied = deploy(release, intent, &admitted, content, token).await?;
@@ -141,7 +146,8 @@ pub(crate) async fn apply(
         let is_intended = !holds_data(&target.gvk)
             && (repair::is_written_by_hook(release, target)
                 || planned.plan.hooks.values().flatten().any(|it| it.target == *target));
-        if *change == Change::Created && !is_intended && expected.iter().any(|it| it.target == *target) {
+        let is_created = *change == Change::Created || repaired_first.contains(target);
+        if is_created && !is_intended && expected.iter().any(|it| it.target == *target) {
             release.env.warn(barbless_release::drift::recreated(target)).await;
         }
     }
@@ -170,10 +176,10 @@ pub(super) async fn deploy(
     release.packages.revisions.note_begun();
     let preflight = Preflight { release, intent, plan, rules: &content.rules, take_over: content.take_over };
     token.run_until_cancelled(Box::pin(preflight.check(content.last_revision))).await.ok_or(Answer::Cancelled)??;
-    token
-        .run_until_cancelled(Box::pin(repair::before_hooks(release, intent, admitted)))
-        .await
-        .ok_or(Answer::Cancelled)??;
+    if content.repaired_first.is_empty() {
+        let repair = Box::pin(repair::before_hooks(release, intent, admitted));
+        token.run_until_cancelled(repair).await.ok_or(Answer::Cancelled)??;
+    }
     // Without `..`, so that a new field of `spec.release` does not compile until it is applied or ignored here.
     let ReleaseSpec {
         timeout,
@@ -234,6 +240,7 @@ pub(super) async fn deploy(
     Box::pin(origin::announce(&release.env, plan, content.cause)).await;
     let (mut attempt, forwarded) = attempt::begin(release, intent, content.request, content.cause, deadline);
     attempt.retry_limit = content.retry_limit;
+    attempt.repaired_first = content.repaired_first.to_vec();
     attempt.expected_claims = admitted.expected_claims().clone();
     attempt.fails_early =
         Actor::of(intent).rules().fails_early || identity.is_none_or(|it| !it.conventions.has_helm_marks);

@@ -30,6 +30,7 @@ pub(super) fn begin<'a>(
         generated_keys: Default::default(),
         deleted_secrets: Arc::clone(&env.secrets.deleted),
         expected_claims: Default::default(),
+        repaired_first: Vec::new(),
         retry_limit: RetryLimit::Unlimited,
         deadline: env.instance.now().after(timeout),
         protected_revision: intent.input.observed.healthy_revision,

@@ -223,6 +223,14 @@ pub(super) async fn before_hooks(release: &Release, intent: &Intent, admitted: &
     for_hooks(release, intent, plan, None, &is_admitted).await
 }
 
+/// The missing objects that come back ahead of the Helm hooks, if nothing else is the reason for the revision.
+pub(super) fn needed_by_own_hooks(release: &Release, planned: &Planned) -> Vec<ObjectRef> {
+    if !planned.is_repair() || !has_early_hook(&planned.plan) {
+        return Vec::new();
+    }
+    planned.missing.iter().filter(|it| !is_written_by_hook(release, it)).cloned().collect()
+}
+
 /// Drives an attempt, and recreates missing Secrets when the loop asks for that. A running hook may have deleted other objects on
 /// purpose. The attempt stands still meanwhile, so it cannot reach the objects after its journal was read.
 pub(super) async fn during_hooks<T>(

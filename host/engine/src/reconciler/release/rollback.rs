@@ -447,9 +447,9 @@ async fn apply_rollback(
         patches: &patches,
         take_over: false,
         outputs: outputs_of(history, target),
-
         identity,
         rules,
+        repaired_first: &[],
     };
 
     deploy(release, intent, &admitted, content, token).await?;

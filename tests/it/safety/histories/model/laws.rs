@@ -119,6 +119,20 @@ fn a_restart_after_any_single_write_changes_nothing() {
 }
 
 #[test]
+#[ignore = "sweeps: plays a history for each write"]
+fn a_kill_at_any_write_of_a_repair_loses_none_of_its_hooks() {
+    let packages = package::publish();
+    // The first writes are the status, two Events, the record and the Secret, in an order that can vary.
+    for write in 0..6 {
+        let mut script = automatic(&[Action::Install(Default::default()), Action::DeleteSecret], Noise::None);
+        script.steps[1].noise = Noise::KillAtWrite(write);
+        let (outcome, log) = play_or_panic(&script, packages.path());
+        assert_eq!(outcome.jobs, ["1 0 0", "1 0 0"], "{}", log.lines.join("\n"));
+        assert!(log.coverage.contains(&"kill"), "{write}");
+    }
+}
+
+#[test]
 fn a_refused_run_during_a_migration_applies_nothing() {
     let packages = package::publish();
     let actions = [
