@@ -132,11 +132,11 @@ impl Requests {
 
         // The spec was edited again before any operator saw the command.
         let is_outdated = command.is_some_and(|it| it.generation != input.observed.generation);
-        // Commands of 0.1.3 write no request of their own, but always say whether they force conflicts.
-        let repeats_force = upgrade.is_some_and(|it| !is_known(&it));
         let is_new = |id: &&String| match of_command.contains(id) {
             true => !is_outdated,
-            false => !is_known(id) || (repeats_force && *id == FORCE_CONFLICTS),
+            // A rollback leaves the option of the upgrade before it in the annotation.
+            false if *id == FORCE_CONFLICTS && command.is_some_and(|it| it.rollback_to.is_some()) => false,
+            false => !is_known(id),
         };
         let new = Vec::from_iter(present.iter().filter(is_new).cloned());
         let rollbacks = [(requested, ChangeOrigin::Request), (automatic, ChangeOrigin::AutoRollback)];

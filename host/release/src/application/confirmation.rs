@@ -1,7 +1,8 @@
 //! The plan that the user of a command has confirmed, as the command passes it to the operator in an annotation.
 //!
 //! It only restricts. It holds for the request that it was made for, and the operator removes it after the next reconciliation.
-//! That of an uninstall stays until the Application is gone.
+//! That of an uninstall stays until the Application is gone. That of a rollback includes the one that it overwrites, whose change
+//! goes on if the rollback is refused.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,6 +27,7 @@ pub struct Confirmation {
     id: String,
     request: ConfirmedRequest,
     scope: Arc<PlanScope>,
+    overwritten: Option<Box<Self>>,
 }
 
 /// What somebody can change in order to ask for something else.
@@ -64,6 +66,8 @@ struct Annotation {
     scope: PlanScope,
     /// Makes a repeated confirmation a new one.
     time: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    overwritten: Option<Box<Self>>,
 }
 
 impl Confirmation {
@@ -74,15 +78,30 @@ impl Confirmation {
     pub fn annotation(input: &ApplicationInput, shown: &PlanScope, now: jiff::Timestamp) -> Option<String> {
         let inputs = InputDigests { package: shown.inputs.package.clone(), ..InputDigests::default() };
         let scope = PlanScope { inputs, permissions: BTreeSet::new(), ..shown.clone() };
-        let annotation = Annotation { request: ConfirmedRequest::of(input), scope, time: now.to_string() };
+        let request = ConfirmedRequest::of(input);
+        let earlier = input.requests.confirmation.as_ref().filter(|_| request.rollback_to.is_some());
+        let overwritten = earlier.and_then(Self::of_other_change).map(|it| {
+            let (request, scope) = (it.request.clone(), PlanScope::clone(&it.scope));
+            Box::new(Annotation { request, scope, time: String::new(), overwritten: None })
+        });
+        let annotation = Annotation { request, scope, time: now.to_string(), overwritten };
         serde_json::to_string(&annotation).ok().filter(|it| it.len() <= CONFIRMATION_BYTES)
     }
 
     /// Reads the annotation.
     #[must_use]
     pub fn read(text: &str) -> Option<Self> {
-        let Annotation { request, scope, time: _ } = serde_json::from_str(text).ok()?;
-        Some(Self { id: digest([&Value::from(text)]), request, scope: Arc::new(scope) })
+        Some(Self::new(digest([&Value::from(text)]), serde_json::from_str(text).ok()?))
+    }
+
+    fn new(id: String, Annotation { request, scope, time: _, overwritten }: Annotation) -> Self {
+        let overwritten = overwritten.map(|it| Box::new(Self::new(id.clone(), *it)));
+        Self { id, request, scope: Arc::new(scope), overwritten }
+    }
+
+    /// This confirmation or the one that it has overwritten, whichever is not for a rollback.
+    fn of_other_change(&self) -> Option<&Self> {
+        if self.request.rollback_to.is_some() { self.overwritten.as_deref() } else { Some(self) }
     }
 
     /// Differs for each annotation.
@@ -100,6 +119,7 @@ impl Confirmation {
     /// The confirmed plan, unless somebody has asked for something else since.
     #[must_use]
     pub fn scope_for(&self, input: &ApplicationInput) -> Option<&Arc<PlanScope>> {
-        (self.request == ConfirmedRequest::of(input)).then_some(&self.scope)
+        let request = ConfirmedRequest::of(input);
+        [self].into_iter().chain(self.overwritten.as_deref()).find(|it| it.request == request).map(|it| &it.scope)
     }
 }

@@ -118,6 +118,24 @@ fn a_refused_rollback_gives_the_change_before_it_its_place_and_its_options_back(
 }
 
 #[test]
+fn the_option_of_an_upgrade_is_not_that_of_a_rollback_command_and_outlasts_its_refusal() {
+    let first = input(1, "a");
+    let mut upgrade = input(2, "b");
+    let command = CommandRequest { id: "upgrade".to_owned(), generation: 2, ..CommandRequest::default() };
+    upgrade.requests.command = Some(CommandRequest { force_conflicts: true, ..command.clone() });
+    upgrade.requests.forces_conflicts = true;
+    let mut rollback = with_rollback(9, upgrade.clone());
+    rollback.requests.command = Some(CommandRequest { id: "rollback".to_owned(), rollback_to: Some(9), ..command });
+
+    for log in [after(&[&first, &upgrade, &rollback]), after(&[&first, &rollback])] {
+        assert!(!log.without_expired(&rollback).unwrap().requests.forces_conflicts);
+    }
+    let mut log = after_refusal(&[&first, &upgrade, &rollback]);
+    assert!(!log.follow(&rollback, true, NOW));
+    assert!(log.without_expired(&rollback).unwrap().requests.forces_conflicts);
+}
+
+#[test]
 fn a_rollback_stays_refused_if_an_earlier_one_was_cleared_during_the_same_change() {
     let upgrade = input(2, "b");
     let id = after(&[&upgrade]).current.unwrap().id;

@@ -48,6 +48,22 @@ fn a_confirmation_holds_only_for_the_request_that_it_was_made_for() {
 }
 
 #[test]
+fn an_upgrade_keeps_its_confirmation_if_the_rollbacks_that_overwrite_it_are_refused() {
+    let confirm = |input: &ApplicationInput, revisions| {
+        Confirmation::read(&Confirmation::annotation(input, &shown(revisions), jiff::Timestamp::UNIX_EPOCH).unwrap())
+    };
+    let mut rollback = input();
+    rollback.requests.confirmation = confirm(&input(), 1);
+    for revision in [2, 3] {
+        rollback.requests.rollback_to = Some(revision);
+        rollback.requests.confirmation = confirm(&rollback, revision);
+        let confirmation = rollback.requests.confirmation.as_ref().unwrap();
+        assert_eq!(confirmation.scope_for(&rollback).unwrap().writes, shown(revision).writes);
+        assert_eq!(confirmation.scope_for(&input()).unwrap().writes, shown(1).writes);
+    }
+}
+
+#[test]
 fn a_plan_that_does_not_fit_in_an_annotation_has_none() {
     assert_eq!(Confirmation::annotation(&input(), &shown(10_000), jiff::Timestamp::UNIX_EPOCH), None);
 }

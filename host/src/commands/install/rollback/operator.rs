@@ -221,11 +221,13 @@ async fn request(
     if live["metadata"]["annotations"][UNDO_UPGRADE].is_string() {
         annotations.insert(UNDO_UPGRADE.to_owned(), String::new());
     }
-    if forces_conflicts || live["metadata"]["annotations"][FORCE_CONFLICTS].is_string() {
-        annotations.insert(FORCE_CONFLICTS.to_owned(), forces_conflicts.to_string());
+    // The option of a running upgrade stays, because that goes on if the rollback is refused.
+    if forces_conflicts {
+        annotations.insert(FORCE_CONFLICTS.to_owned(), true.to_string());
     }
     if let Some(shown) = shown {
         let mut requested = live.clone();
+        requested["metadata"]["annotations"][FORCE_CONFLICTS] = forces_conflicts.to_string().into();
         for (name, value) in &annotations {
             requested["metadata"]["annotations"][name] = value.as_str().into();
         }
