@@ -86,6 +86,13 @@ impl HookWriter {
         found
     }
 
+    /// The object that an operation would leave, by a dry run. `None` if it would fail.
+    pub async fn result_of(&self, operation: &Operation, jq: &dyn Jq) -> Option<Value> {
+        let Write { application, operation } = Box::pin(self.attribute(operation)).await.ok()?;
+        let dry_run = Self::unchecked(self.cluster.for_trial(), application, self.guards.managers.clone());
+        Box::pin(dry_run.perform(application, &hook_manager(application), &operation, jq)).await.after
+    }
+
     /// The position and failure of an operation that would be denied after others were applied. It writes nothing.
     pub async fn precheck(&self, operations: &[Operation], jq: &dyn Jq) -> Option<(usize, OperationResult)> {
         let objects = by_object(operations);

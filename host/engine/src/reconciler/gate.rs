@@ -33,7 +33,7 @@ pub(crate) mod attachments;
 pub(crate) mod permissions;
 pub(crate) mod policy;
 mod test_hooks;
-mod volumes;
+pub(crate) mod volumes;
 
 /// What the gate remembers of one application.
 pub(crate) struct Gate {

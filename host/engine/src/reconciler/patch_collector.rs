@@ -12,6 +12,7 @@ pub(crate) mod data_loss;
 mod execution;
 mod foreground;
 pub(crate) mod live;
+mod passwords;
 pub(crate) mod predicting;
 pub(crate) mod render;
 pub(crate) mod reply;

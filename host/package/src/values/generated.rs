@@ -13,14 +13,15 @@ use crate::attachment::{self, Content, Resolved};
 use crate::hook::{Stage, Trigger};
 use crate::patch_collector::{Action, Operation};
 use crate::run::ValuesChange;
-use crate::values::sensitive::is_secret_variable_name;
 
+mod displacement;
 mod overwrite;
 mod search;
 #[cfg(test)]
 mod tests;
 mod unused;
 
+pub use self::displacement::Displacement;
 pub use self::overwrite::{Overwrite, accept_deliberate, keep_previous, with_replacements};
 use self::search::SecretContents;
 pub use self::search::SecretKey;
@@ -88,6 +89,21 @@ impl Provenance {
             false
         });
         self.generated.extend(replacement.map(|it| (pointer.to_owned(), it)));
+    }
+}
+
+/// The object or the merge patch that an action writes. `None` if it is a deletion, or depends on the live object.
+#[must_use]
+pub fn written_object(action: &Action) -> Option<&Value> {
+    match action {
+        Action::Create { object }
+        | Action::CreateIfNotExists { object }
+        | Action::CreateOrUpdate { object }
+        | Action::Update { object }
+        | Action::ApplyWith { object, .. }
+        | Action::Apply { object }
+        | Action::MergePatch { patch: object } => Some(object),
+        Action::JsonPatch { .. } | Action::JqPatch { .. } | Action::Delete { .. } => None,
     }
 }
 
@@ -182,16 +198,7 @@ impl Patches {
     /// Marks the changes whose values these operations write to a Secret.
     pub(super) fn mark_written(&mut self, operations: &[Operation]) {
         let on_secrets = operations.iter().filter(|it| it.target.gvk.is_core("Secret"));
-        self.mark_contained_in(on_secrets.filter_map(|it| match &it.action {
-            Action::Create { object }
-            | Action::CreateIfNotExists { object }
-            | Action::CreateOrUpdate { object }
-            | Action::Update { object }
-            | Action::ApplyWith { object, .. }
-            | Action::Apply { object }
-            | Action::MergePatch { patch: object } => Some(object),
-            Action::JsonPatch { .. } | Action::JqPatch { .. } | Action::Delete { .. } => None,
-        }));
+        self.mark_contained_in(on_secrets.filter_map(|it| written_object(&it.action)));
     }
 
     fn mark_contained_in<'a>(&mut self, secrets: impl Iterator<Item = &'a Value>) {
@@ -251,34 +258,6 @@ impl Patches {
             earlier.iter().any(|it| it["metadata"]["name"] == key.0) && entries.get(key).is_none_or(String::is_empty)
         });
         keys
-    }
-
-    /// The keys of Secrets in which a value of these changes takes the place of a password that `earlier` has generated, although no
-    /// hook has rotated it. Other code may have looked for the password at another path, or not have got it because of its schema.
-    pub fn displaced_keys<'a>(
-        &self,
-        manifests: impl IntoIterator<Item = &'a Value>,
-        earlier: &Self,
-        earlier_manifests: impl IntoIterator<Item = &'a Value>,
-    ) -> BTreeSet<SecretKey> {
-        let is_rotated = |pointer: &String| self.provenance.generated.get(pointer).is_some_and(|it| it.is_rotated);
-        let changes = self.entries.iter().map(|it| &it.change).filter(|it| !is_rotated(&it.pointer));
-        let texts = search::texts_of(changes.filter_map(|it| it.value.as_ref()));
-        let mut generated = Vec::new();
-        for (entry, value, _) in earlier.generated() {
-            leaves(&entry.change.pointer, value, &mut generated);
-        }
-        let passwords = generated.iter().filter(|(it, _)| it.rsplit('/').next().is_some_and(is_secret_variable_name));
-        let passwords = search::texts_of(passwords.map(|(_, value)| *value));
-        let all = search::texts_of(generated.iter().map(|(_, value)| *value));
-        let earlier_entries = search::entries(earlier_manifests);
-        let is_displaced = |(key, now): &(SecretKey, String)| {
-            let Some(then) = earlier_entries.get(key) else { return false };
-            let old = if is_secret_variable_name(&key.1) { &all } else { &passwords };
-            old.iter().any(|it| search::contains(then, it) && !search::contains(now, it))
-                && texts.iter().any(|it| search::contains(now, it) && !search::contains(then, it))
-        };
-        search::entries(manifests).into_iter().filter(is_displaced).map(|it| it.0).collect()
     }
 }
 

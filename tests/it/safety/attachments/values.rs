@@ -397,6 +397,50 @@ async fn a_password_that_moves_to_another_path_is_not_replaced_beside_a_volume()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_moved_password_waits_for_approval_in_a_secret_that_the_hook_writes() {
+    let login = r#"const login = { apiVersion: "v1", kind: "Secret", name: "login" };"#;
+    let apply =
+        r#"ctx.patches.apply({ ...login, name: undefined, metadata: { name: "login" }, stringData: { password } })"#;
+    let patch = r#"ctx.patches.jsonPatch(login, [{ op: "replace", path: "/data/password", value: btoa(password) }])"#;
+    let writing = |path: &str, write: &str| {
+        let body = format!(
+            r#"{login} hook("make", {{ beforeHelm: 1 }}, (ctx) => {{
+              const password = ctx.values.get("{path}") ?? crypto.randomUUID();
+              ctx.values.set("{path}", password);
+              {write};
+            }});"#
+        );
+        let mut hook = inline("gen", &body);
+        hook["permissions"] = json!([permission("", "Secret", &["apply", "patch"])]);
+        json!({"hooks": [hook]})
+    };
+    let (env, operator) = start(&json!([permission("", "Secret", &["apply", "patch"])]), &stateful_set()).await;
+    create(&env, writing("/dbPassword", apply)).await;
+    env.ready("web").await;
+    env.send("POST", "api/v1", "persistentvolumeclaims", &claim("data-db-0")).await.unwrap();
+    let written = async || env.object("v1", "Secret", "login").await["data"]["password"].take();
+    let first = written().await;
+    assert!(first.is_string());
+
+    let mut id = Value::Null;
+    for write in [patch, apply] {
+        env.change("web", writing("/rootPassword", write)).await;
+        let is_waiting = |it: &Value| ![&Value::Null, &id].contains(&&it["status"]["pendingDeletion"]["id"]);
+        let waiting = env.wait_for_application("web", "waiting for approval", is_waiting).await;
+        assert!(waiting["status"].to_string().contains("a new password in Secret "), "{waiting}");
+        id = waiting["status"]["pendingDeletion"]["id"].clone();
+        assert_eq!(written().await, first);
+    }
+    operator.stop().await;
+    let _operator = env.operator(&[]).await;
+    says(&env, "failures in a row").await;
+    assert_eq!(written().await, first);
+    annotate(&env, barbless_release::approval::APPROVE_DELETION, id.as_str()).await;
+    env.ready("web").await;
+    assert_ne!(written().await, first);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_rollback_does_not_empty_a_key_that_a_hook_has_filled_since() {
     let env = OperatorEnv::new().await;
     let _server = env.serve(env.api.router()).await;

@@ -4,9 +4,22 @@ use std::collections::BTreeSet;
 
 use barbless_cluster::{Cluster, Error};
 use barbless_lifecycle::gate::DataAtRisk;
+use barbless_package::failure::Failure;
 use barbless_package::identity::ObjectRef;
 use barbless_release::release::Plan;
 use barbless_release::release::claim_use::{ClaimUse, VolumeRisk};
+use barbless_release::release::lost_values::{declares_claims, has_data_of};
+use serde_json::Value;
+
+use crate::reconciler::environment::{Environment, cluster_failure};
+
+/// Whether the release has a PVC. If they cannot be listed, its manifests decide.
+pub(crate) async fn has_volumes(env: &Environment, manifests: &[&Value]) -> Result<bool, Failure> {
+    Ok(match env.cluster.claims_in(env.id.namespace()).await.map_err(cluster_failure)? {
+        Some(claims) => claims.iter().any(|it| has_data_of(&env.id, manifests, it)),
+        None => manifests.iter().any(|it| declares_claims(it)),
+    })
+}
 
 /// Adds the PVCs of `deployed` that are missing or have come back empty, or that the plan replaces. A PVC that may not be read
 /// counts as none of these.

@@ -7,16 +7,16 @@ use barbless_cluster::HookWriter;
 use barbless_lifecycle::event::{Answer, Failure};
 use barbless_lifecycle::gate::{AdmittedOperations, DataAtRisk, DeletionRule, admit_operations};
 use barbless_package::hook::{Stage, Trigger};
-use barbless_package::identity::ObjectRef;
 use barbless_package::patch_collector::{Action, Operation};
 use barbless_release::application::Intent;
 use barbless_release::approval::APPROVE_DELETION;
 use barbless_release::release::ReleaseAction;
 use barbless_release::release::scope::{GuardedWrite, PlanScope};
 
+use super::passwords::{self, DisplacedPasswords};
 use crate::reconciler::environment::{Environment, cluster_failure};
 use crate::reconciler::gate;
-use crate::reconciler::hook_run::HookRunner;
+use crate::reconciler::hook_run::{Callee, Output};
 use crate::reconciler::package::jq::JqPatches;
 
 /// What happens if a run destroys data. A delete hook has the rule of its removal.
@@ -70,12 +70,12 @@ async fn require_shown(
 
 /// Admits operations that have passed the grant. An approval is bound to its objects before this returns.
 pub(super) async fn admit(
-    runner: &HookRunner,
+    output: &Output<'_>,
     writer: &HookWriter,
-    hook: &str,
     rules: &OperationRules,
     operations: &[Operation],
 ) -> Result<AdmittedOperations, Answer> {
+    let Callee { runner, hook, .. } = output.callee;
     if let Some(confirmed) = &rules.confirmed {
         require_shown(&runner.env, confirmed, hook, operations).await?;
     }
@@ -87,16 +87,19 @@ pub(super) async fn admit(
     if let Some(confirmed) = &rules.confirmed {
         confirmed.allows(&deleted.keys().map(|it| GuardedWrite::DeleteData { object: it.clone() }).collect())?;
     }
-    decide(&runner.env, hook, rule, deleted).await
+    let narrowed = match rule {
+        DeletionRule::Allowed => DisplacedPasswords::new(),
+        _ => Box::pin(passwords::displaced(output, writer, operations)).await?,
+    };
+    decide(&runner.env, hook, rule, DataAtRisk { deleted, narrowed, ..DataAtRisk::default() }).await
 }
 
 async fn decide(
     env: &Environment,
     hook: &str,
     rule: DeletionRule,
-    deleted: BTreeMap<ObjectRef, String>,
+    mut at_risk: DataAtRisk,
 ) -> Result<AdmittedOperations, Answer> {
-    let mut at_risk = DataAtRisk { deleted, ..DataAtRisk::default() };
     if matches!(rule, DeletionRule::NeedsApproval(_)) && !at_risk.is_empty() {
         let mut annotations = env.cluster.application_annotations(&env.id).await.map_err(cluster_failure)?;
         at_risk.annotation = annotations.remove(APPROVE_DELETION).unwrap_or_default();
@@ -121,9 +124,9 @@ impl PreviewCheck {
     }
 
     /// Examines what a run deletes before its first operation is predicted, so that the request for approval is that of a real run.
-    pub(super) async fn examine(&mut self, env: &Environment, hook: &str, deleted: BTreeMap<ObjectRef, String>) {
-        self.writes.extend(deleted.keys().map(|it| GuardedWrite::DeleteData { object: it.clone() }));
-        let refusal = decide(env, hook, self.rule, deleted).await.err();
+    pub(super) async fn examine(&mut self, env: &Environment, hook: &str, at_risk: DataAtRisk) {
+        self.writes.extend(at_risk.deleted.keys().map(|it| GuardedWrite::DeleteData { object: it.clone() }));
+        let refusal = decide(env, hook, self.rule, at_risk).await.err();
         self.refusal = self.refusal.take().or(refusal);
     }
 }

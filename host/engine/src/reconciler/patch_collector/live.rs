@@ -77,7 +77,7 @@ impl LiveWriter<'_> {
         };
         let until = Until::from_now(output.stop);
         let writer = policy::hook_writer(&runner.gate, package.origin(), runner.packages.hook_managers(hook));
-        let admitted = output.in_time(&until, data_loss::admit(runner, &writer, hook, self.rules, &operations)).await?;
+        let admitted = output.in_time(&until, data_loss::admit(output, &writer, self.rules, &operations)).await?;
         let admitted = admitted.map_err(|answer| match answer {
             Answer::NeedsApproval(pending) => output.refused(Refusal::NeedsApproval(pending)),
             answer => output.refused(Refusal::Operation(into_failure(&answer))),

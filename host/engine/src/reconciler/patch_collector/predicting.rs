@@ -1,6 +1,7 @@
 //! The writer of a dry run: it keeps the values, and tries the operations without applying them.
 
 use barbless_cluster::ForeseenOperation;
+use barbless_lifecycle::gate::DataAtRisk;
 use barbless_package::failure::Failure;
 use barbless_package::patch_collector::{Operation, OperationResult};
 use barbless_package::reason::Code;
@@ -8,6 +9,7 @@ use barbless_package::run::PreviewMemory;
 use futures::future::BoxFuture;
 
 use super::data_loss::PreviewCheck;
+use super::passwords;
 use crate::reconciler::gate::policy;
 use crate::reconciler::hook_run::{Accepted, Callee, Destination, Output, Refusal, Results, Settled, Writer};
 
@@ -78,12 +80,15 @@ impl<'a> PredictingWriter<'a> {
 
     async fn predict(
         &mut self,
-        Callee { runner, package, hook }: Callee<'_>,
+        output: &Output<'_>,
         Accepted { operations, jq, .. }: &Accepted<'_>,
     ) -> Result<Vec<(Operation, PredictedResult)>, Failure> {
+        let Callee { runner, package, hook } = output.callee;
         let writer = policy::hook_writer(&runner.gate, package.origin(), runner.packages.hook_managers(hook));
         let deleted = Box::pin(writer.endangered_by(operations, jq)).await;
-        Box::pin(self.data_check.examine(&runner.env, hook, deleted)).await;
+        let narrowed = Box::pin(passwords::displaced(output, &writer, operations)).await?;
+        let at_risk = DataAtRisk { deleted, narrowed, ..DataAtRisk::default() };
+        Box::pin(self.data_check.examine(&runner.env, hook, at_risk)).await;
         let mut predicted = Vec::new();
         for (operation, refusal) in std::mem::take(&mut self.checked) {
             let result = match refusal {
@@ -113,7 +118,7 @@ impl Writer for PredictingWriter<'_> {
 
     fn write<'a>(&'a mut self, output: &'a Output<'a>, accepted: Accepted<'a>) -> BoxFuture<'a, Settled> {
         Box::pin(async move {
-            self.predicted = self.predict(output.callee, &accepted).await;
+            self.predicted = self.predict(output, &accepted).await;
             let verdict = match &self.predicted {
                 Err(failure) => Err(Refusal::Output(failure.clone())),
                 Ok(all) if all.iter().any(|(_, it)| (self.drops_values)(it)) => output.failure().map_or(Ok(false), Err),

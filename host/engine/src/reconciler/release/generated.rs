@@ -18,9 +18,9 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::manifests::{Manifests, ReleaseRenderer};
-use super::passwords;
 use crate::reconciler::environment::seed::Seed;
 use crate::reconciler::environment::{Environment, cluster_failure};
+use crate::reconciler::gate::volumes::has_volumes;
 use crate::reconciler::package::unrecorded;
 use crate::reconciler::package::values::replace_hook_values;
 use crate::reconciler::records;
@@ -252,7 +252,7 @@ async fn render_checked(renderer: &ReleaseRenderer<'_>, mut state: ReleaseState)
         (lost, overwritten) = lost_values(renderer, &state, &manifests).await?;
         let objects = Vec::from_iter(manifests.objects.iter().map(|it| &it.object));
         let are_replaceable = are_leftovers && overwritten.iter().all(is_hook);
-        if lost.is_empty() || (are_replaceable && !passwords::has_volumes(&renderer.release.env, &objects).await?) {
+        if lost.is_empty() || (are_replaceable && !has_volumes(&renderer.release.env, &objects).await?) {
             return Ok(manifests);
         }
     }

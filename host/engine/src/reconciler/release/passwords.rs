@@ -6,7 +6,7 @@ use barbless_cluster::Record;
 use barbless_package::failure::Failure;
 use barbless_package::identity::ObjectRef;
 use barbless_package::values::Patches;
-use barbless_release::release::lost_values::{declares_claims, has_data_of, would_use};
+use barbless_release::release::lost_values::would_use;
 use barbless_release::release::password_sources::{
     field_values, had_variable, is_redirected, literal_values, names_password, same_object,
 };
@@ -18,14 +18,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use crate::reconciler::environment::{Environment, cluster_failure};
-
-/// Whether the release has a PVC. If they cannot be listed, its manifests decide.
-pub(super) async fn has_volumes(env: &Environment, manifests: &[&Value]) -> Result<bool, Failure> {
-    Ok(match env.cluster.claims_in(env.id.namespace()).await.map_err(cluster_failure)? {
-        Some(claims) => claims.iter().any(|it| has_data_of(&env.id, manifests, it)),
-        None => manifests.iter().any(|it| declares_claims(it)),
-    })
-}
+use crate::reconciler::gate::volumes::has_volumes;
 
 /// What the data of a release was last used with.
 pub(super) struct Earlier<'a> {

@@ -342,6 +342,27 @@ fn a_password_is_displaced_by_a_value_at_another_path_and_not_by_its_rotation() 
 }
 
 #[test]
+fn a_run_displaces_a_password_only_while_that_stays_stored() {
+    const NEW: &str = "second-password";
+    let removal = ValuesChange { pointer: "/password".to_owned(), value: None };
+    let stored = generated(&[set("/password", FIRST)]).patches().clone();
+    let nested = generated(&[set("/auth", json!({"password": FIRST}))]).patches().clone();
+    let hidden = stored.with_hook_set_aside("h");
+    for (case, patches, changes, expected) in [
+        ("another path", &stored, vec![set("/dbPassword", NEW)], true),
+        ("another path in its object", &nested, vec![set("/auth", json!({"dbPassword": NEW}))], true),
+        ("hidden by a schema", &hidden, vec![set("/password", NEW)], true),
+        ("a rotation", &stored, vec![set("/password", NEW), set("/previousPassword", FIRST)], false),
+        ("a rotation in its object", &nested, vec![set("/auth", json!({"password": NEW}))], false),
+        ("a removal", &stored, vec![removal, set("/dbPassword", NEW)], false),
+        ("no value of a hook", &stored, vec![set("/host", "db.example.com")], false),
+    ] {
+        let keys = patches.displacement_by_run(&changes).map(|it| it.keys(&secret(FIRST), &secret(NEW)));
+        assert_eq!(keys.is_some_and(|it| it == ["key"]), expected, "{case}");
+    }
+}
+
+#[test]
 fn a_generated_key_is_added_only_to_a_secret_that_has_had_no_value_for_it() {
     let values = installed();
     let without_key = json!({"kind": "Secret", "metadata": {"name": "db"}});
