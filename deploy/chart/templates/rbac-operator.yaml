@@ -52,6 +52,8 @@ rules:
   - {apiGroups: [rbac.authorization.k8s.io], resources: [clusterrolebindings, rolebindings], verbs: [list]}
   # Whether a pending PVC waits for its first consumer.
   - {apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [get]}
+  # Whether the volume of a kept PVC outlives it, so that its passwords have to.
+  - {apiGroups: [""], resources: [persistentvolumes], verbs: [get]}
   - {apiGroups: [authentication.k8s.io], resources: [tokenreviews], verbs: [create]}
   - {apiGroups: [authorization.k8s.io], resources: [subjectaccessreviews], verbs: [create]}
   # The CA of client certificates, for the inspect API. By name, so that the chart puts nothing into kube-system.

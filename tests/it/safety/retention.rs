@@ -98,6 +98,47 @@ async fn generated_values_live_as_long_as_a_kept_claim() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn generated_values_outlive_a_claim_whose_volume_is_retained() {
+    let env = OperatorEnv::new().await;
+    let name = format!("{}-data", env.api.namespace());
+    let spec = json!({
+        "capacity": {"storage": "1Mi"}, "accessModes": ["ReadWriteOnce"], "storageClassName": "by-hand",
+        "persistentVolumeReclaimPolicy": "Retain", "hostPath": {"path": "/data"},
+    });
+    let volume = json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name}, "spec": spec});
+    env.request("POST", "/api/v1/persistentvolumes", &volume).await.unwrap();
+    let claim = format!(
+        "apiVersion: v1\nkind: PersistentVolumeClaim\n\
+         metadata: {{name: data, annotations: {{werf.io/track-termination-mode: NonBlocking}}}}\n\
+         spec: {{accessModes: [ReadWriteOnce], resources: {{requests: {{storage: 1Mi}}}}, storageClassName: by-hand, volumeName: {name}}}\n"
+    );
+    env.publish(&stateful("").with("templates/claim.yaml", &claim));
+    let _operator = env.operator(&[]).await;
+    install(&env).await;
+    let password = data(&env).await.1;
+    let delete_with_claim = async || {
+        env.delete("web").await;
+        env.send("DELETE", "api/v1", "persistentvolumeclaims/data", &json!({})).await.unwrap();
+        eventually("the PVC to go", async || {
+            let claim = env.object("v1", "PersistentVolumeClaim", "data").await;
+            if claim.is_null() { Ok(()) } else { Err(claim["metadata"].to_string()) }
+        })
+        .await;
+    };
+    delete_with_claim().await;
+    install(&env).await;
+    assert_eq!(data(&env).await.1, password);
+
+    delete_with_claim().await;
+    env.request("DELETE", &format!("/api/v1/persistentvolumes/{name}"), &json!({})).await.unwrap();
+    eventually("the saved values to go with the volume", async || {
+        let saved = env.object("v1", "Secret", "sh.helm.release.v1.web.suspended").await;
+        if saved.is_null() { Ok(()) } else { Err(saved["metadata"].to_string()) }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_purge_spares_a_pvc_and_the_secrets_beside_it() {
     let env = OperatorEnv::new().await;
     let kinds = ["PersistentVolumeClaim", "Secret", "ConfigMap"].map(|kind| json!({"kind": kind, "version": "v1"}));

@@ -1,7 +1,7 @@
 //! A suspended application or disabled module has no release records, and neither has a deleted one that left a PVC. One
 //! Secret holds what they need to resume.
 
-use barbless_package::identity::{ApplicationId, ObjectRef};
+use barbless_package::identity::{ApplicationId, Gvk, ObjectRef};
 use barbless_package::values::Patches;
 use barbless_release::release::kept_data::KeptData;
 use barbless_release::release::{ReleaseIdentity, ReleaseStatus, data_loss};
@@ -16,6 +16,7 @@ use crate::{ClaimLists, Cluster};
 
 const KEY: &str = "barbless-release.json";
 const CLAIM: &str = "PersistentVolumeClaim";
+const VOLUME: &str = "PersistentVolume";
 /// PVCs that own one Secret.
 const CLAIM_OWNERS_MAX: usize = 500;
 /// The name of the application, if the release has another.
@@ -125,8 +126,11 @@ impl Cluster {
                             it,
                         ) || ObjectRef::of(it).is_ok_and(|claim| kept.claims.contains(&claim))
                     });
-                    owners
-                        .extend(own.take(CLAIM_OWNERS_MAX).map(|it| owner_reference(it, &json!("v1"), &json!(CLAIM))));
+                    for claim in Vec::from_iter(own.take(CLAIM_OWNERS_MAX)) {
+                        owners.push(owner_reference(claim, &json!("v1"), &json!(CLAIM)));
+                        let volume = Box::pin(self.retained_volume(claim)).await?;
+                        owners.extend(volume.map(|it| owner_reference(&it, &json!("v1"), &json!(VOLUME))));
+                    }
                 }
                 // Any PVC may stay, so the Secret does too.
                 None if release.manifests.iter().any(may_leave_claims) => {
@@ -139,6 +143,42 @@ impl Cluster {
             }
         }
         self.write_release_state(application, release, &owners).await.map(|()| true)
+    }
+
+    /// An application's ServiceAccount seldom has access to PersistentVolumes.
+    async fn volume(&self, name: &str) -> Result<Option<Value>, Error> {
+        let gvk = Gvk { group: String::new(), version: "v1".to_owned(), kind: VOLUME.to_owned() };
+        let target = ObjectRef { gvk, namespace: String::new(), name: name.to_owned() };
+        self.host.as_deref().unwrap_or(self).get(&target).await
+    }
+
+    /// The PersistentVolume of a PVC, if it outlives that and may be read.
+    async fn retained_volume(&self, claim: &Value) -> Result<Option<Value>, Error> {
+        let read = async {
+            let Ok(target) = ObjectRef::of(claim) else { return Ok(None) };
+            let claim = self.get(&target).await?.unwrap_or_default();
+            match claim["spec"]["volumeName"].as_str().filter(|it| !it.is_empty()) {
+                Some(name) => self.volume(name).await,
+                None => Ok(None),
+            }
+        };
+        match read.await {
+            Err(error) if error.code() == Some(403) => Ok(None),
+            volume => Ok(volume?.filter(|it| it["spec"]["persistentVolumeReclaimPolicy"] == "Retain")),
+        }
+    }
+
+    /// Whether a PersistentVolume among these owners exists, or may.
+    async fn has_volume_among(&self, owners: &[Value]) -> Result<bool, Error> {
+        for owner in owners.iter().filter(|it| it["kind"] == VOLUME) {
+            match self.volume(owner["name"].as_str().unwrap_or_default()).await {
+                Ok(Some(volume)) if volume["metadata"]["uid"] == owner["uid"] => return Ok(true),
+                Ok(_) => {}
+                Err(error) if error.code() == Some(403) => return Ok(true),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(false)
     }
 
     /// Makes a saved state outlive its Application, whose release is kept.
@@ -222,7 +262,7 @@ impl ReleaseStore<'_> {
                     .claims_in(application.namespace())
                     .await?
                     .is_none_or(|claims| claims.iter().any(is_owner));
-            if !has_claim {
+            if !has_claim && !Box::pin(self.cluster.has_volume_among(owners)).await? {
                 return Ok(None);
             }
         }
