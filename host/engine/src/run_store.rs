@@ -127,7 +127,7 @@ pub struct Inputs {
 
 /// What a replay needs besides the [`Inputs`].
 #[derive(Debug, Clone, Default)]
-pub struct Circumstances {
+pub(crate) struct Circumstances {
     /// The limits that differed from the defaults.
     pub limits: LimitOverrides,
     /// The run's requests, with their responses.

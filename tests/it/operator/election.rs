@@ -1,8 +1,6 @@
 //! Several operators and one Lease. How long a hand-over takes is held by the tests of `barbless_package::replicas::election`.
 
 use axum::extract::Request;
-use axum::middleware::{Next, from_fn};
-use axum::response::IntoResponse as _;
 use barbless_package::grant::policy::RECORD_KEY_SECRET;
 use futures::StreamExt as _;
 
@@ -135,29 +133,6 @@ async fn copy_record_key(env: &OperatorEnv, namespace: &str) {
     env.request("POST", &format!("/api/v1/namespaces/{namespace}/secrets"), &copy).await.unwrap();
 }
 
-const ALL_LEASES: &str = "/apis/coordination.k8s.io/v1/leases";
-
-/// The API without the Leases of other tests. On a shared control plane, some of them hold a Lease without a claim, like an
-/// operator of 0.1.1. That rightly stops a new operator whose Applications are already managed.
-fn without_other_tests(env: &OperatorEnv) -> axum::Router {
-    let prefix = env.api.namespace().to_owned();
-    env.api.router().layer(from_fn(move |request: Request, next: Next| {
-        let prefix = prefix.clone();
-        async move {
-            let lists_leases = request.uri().path() == ALL_LEASES;
-            let response = next.run(request).await;
-            if !lists_leases || !response.status().is_success() {
-                return response;
-            }
-            let body = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap();
-            let mut list: Value = serde_json::from_slice(&body).unwrap();
-            let is_ours = |lease: &Value| lease["metadata"]["namespace"].as_str().unwrap().starts_with(&prefix);
-            list["items"].as_array_mut().unwrap().retain(is_ours);
-            axum::Json(list).into_response()
-        }
-    }))
-}
-
 async fn set_word(env: &OperatorEnv, word: &str) {
     env.change("web", json!({"settings": {"word": word}})).await;
     env.shows("web", "word", json!(word)).await;
@@ -200,51 +175,11 @@ async fn a_second_operator_is_refused_until_the_first_is_removed() {
     first.stop().await;
     env.send("DELETE", "apis/coordination.k8s.io/v1", "leases/barbless-scope", &json!({})).await.unwrap();
     copy_record_key(&env, &trial).await;
-    let moved = env.operator_on(env.api.seen_by_the_program(without_other_tests(&env)), &[&flag]).await;
+    let moved = env.operator_on(env.api.seen_by_the_program(env.api.router()), &[&flag]).await;
     set_word(&env, "moved").await;
     let refusal = env.operator(&[]).await.ended().await.unwrap_err();
     assert!(refusal.message.contains(&format!("operator in namespace '{trial}'")), "{refusal}");
     moved.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_moved_operator_is_not_refused_because_an_unrelated_one_starts_during_its_check() {
-    let env = OperatorEnv::new().await;
-    env.publish(&plain("shop", "1.0.0", ""));
-    let first = env.operator(&[]).await;
-    env.install("web", "shop", json!({})).await;
-    env.ready("web").await;
-    first.stop().await;
-    env.send("DELETE", "apis/coordination.k8s.io/v1", "leases/barbless-scope", &json!({})).await.unwrap();
-
-    // Holds the response with the claims until the other operator leads.
-    let listed = CancellationToken::new();
-    let released = CancellationToken::new();
-    let signals = (listed.clone(), released.clone());
-    let delaying = without_other_tests(&env).layer(from_fn(move |request: Request, next: Next| {
-        let (listed, released) = signals.clone();
-        async move {
-            let uri = request.uri().clone();
-            let response = next.run(request).await;
-            if uri.path() == ALL_LEASES && uri.query().is_some_and(|it| it.contains("barbless-scope")) {
-                listed.cancel();
-                released.cancelled().await;
-            }
-            response
-        }
-    }));
-    let (moved_flag, destination) = elsewhere(&env, "moved").await;
-    copy_record_key(&env, &destination).await;
-    let moved = env.operator_on(delaying, &[&moved_flag]).await;
-    with_timeout("the list of claims", listed.cancelled()).await;
-    let (other_flag, other) = elsewhere(&env, "other").await;
-    let unrelated = env.operator(&[&other_flag, &format!("--watch-namespace={other}")]).await;
-    unrelated.leads().await;
-    released.cancel();
-
-    set_word(&env, "moved").await;
-    moved.stop().await;
-    unrelated.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

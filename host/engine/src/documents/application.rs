@@ -118,7 +118,6 @@ pub struct UpdateStatus {
 #[serde(default, rename_all = "camelCase")]
 pub struct PendingDeletion {
     pub id: String,
-    /// Empty if the operator is 0.1.1.
     pub objects: Vec<String>,
 }
 

@@ -62,8 +62,7 @@ pub struct DraftPlan {
     pub permissions: Vec<Permission>,
     /// What an approval of its attachments has to list.
     pub attachments: Vec<String>,
-    /// Which of them need an approval. Operators of 0.1.3 and earlier do not say.
-    #[serde(default)]
+    /// Which of them need an approval, if that is known.
     pub approval_needs: Option<ApprovalNeeds>,
     /// The loss of data that has to be confirmed.
     pub data_loss: Option<PendingDeletion>,

@@ -4,6 +4,7 @@ use barbless_api::crd::{ApplicationStatus, ChangeKind, ChangePhase, ChangeStatus
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::Progress;
 use crate::pipeline::TRANSIENT;
 use barbless_package::failure::Failure;
 use barbless_package::reason::Code;
@@ -15,8 +16,6 @@ use barbless_release::approval::{APPROVE_DELETION, approved_id};
 /// The operator's answer to a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CommandAnswer {
-    /// There is no request, or no status with a change, which operators of 0.1.3 and earlier do not write.
-    Unsupported,
     /// The operator has not seen the request, or works on it.
     Pending,
     /// Its change waits for a person, for the reason with this code.
@@ -67,17 +66,25 @@ impl CommandAnswer {
     #[must_use]
     pub fn of(written: &Value, live: &Value) -> Self {
         let status = status_of(live);
-        let Some(newest) = status.change.as_deref() else { return Self::Unsupported };
+        let Some(newest) = status.change.as_deref() else { return Self::before_any_change(written, live) };
         if written["metadata"]["deletionTimestamp"].is_string() {
             return Self::of_uninstall(written, live, &status, newest);
         }
-        request_of(written).map_or(Self::Unsupported, |request| Self::to(&request, live))
+        request_of(written).map_or(Self::Pending, |request| Self::to(&request, live))
+    }
+
+    /// The operator can stall an Application before it starts its reconciler. The conditions may still be those of the request before.
+    fn before_any_change(written: &Value, live: &Value) -> Self {
+        match Progress::of(live) {
+            stalled @ Progress::Stalled(reason) if stalled != Progress::of(written) => Self::Failed(reason.to_owned()),
+            _ => Self::Pending,
+        }
     }
 
     /// The answer in `live` to a request that is no uninstall.
     pub(super) fn to(request: &CommandRequest, live: &Value) -> Self {
         let status = status_of(live);
-        let Some(newest) = status.change.as_deref() else { return Self::Unsupported };
+        let Some(newest) = status.change.as_deref() else { return Self::Pending };
         if request_of(live).is_some_and(|it| it.undoes.as_ref() == Some(&request.id)) {
             let reason = request.change_in(&status).and_then(|it| it.reason.clone());
             return Self::Failed(reason.unwrap_or_else(|| Code::RolledBack.as_str().to_owned()));

@@ -3,7 +3,7 @@
 //! The claim is written first and the others are read afterwards, so of two operators that start together at least one
 //! sees the other. A confirmed claim is not checked again: a Lease that somebody creates later cannot prevent a restart.
 
-use barbless_cluster::{Cluster, Error, FINALIZER, crd};
+use barbless_cluster::{Cluster, Error};
 use barbless_engine::report::Report;
 use barbless_package::failure::Failure;
 use barbless_package::identity::{Gvk, ObjectRef};
@@ -46,7 +46,7 @@ pub(super) async fn claim(cluster: &Cluster, config: &Config) -> Result<(), Repo
             Ok(Attempt::Confirmed) => return Ok(()),
             Ok(Attempt::Refused(failure)) => return Err(failure.into()),
             Ok(Attempt::Conflict) => {}
-            // Roles written for 0.1.1 may not list Leases in other namespaces. A missing namespace fails the election.
+            // A custom role may not list Leases in other namespaces. A missing namespace fails the election.
             Err(error) if matches!(error.code(), Some(403 | 404)) => {
                 tracing::warn!(
                     error = error.chain(),
@@ -88,22 +88,9 @@ async fn try_claim(cluster: &Cluster, config: &Config) -> Result<Attempt, Error>
 async fn operators(cluster: &Cluster, config: &Config) -> Result<Operators, Error> {
     let named = |name: &str| Selectors { labels: String::new(), fields: format!("metadata.name={name}") };
     let gvk = own_lease(config).gvk;
-    let applications = match config.watch_namespace.as_deref() {
-        None => Vec::new(),
-        namespace => match cluster.list(&crd::gvk("Application"), namespace, "").await {
-            Err(Error::KindNotServed { .. }) => Vec::new(),
-            listed => listed?,
-        },
-    };
-    let has_managed_applications = applications.iter().any(has_finalizer);
-    let earlier_leaders = cluster.list_selected(&gvk, None, &named(LEASE)).await?;
     let claims = cluster.list_selected(&gvk, None, &named(SCOPE_LEASE)).await?;
     let leaders = cluster.list_selected(&gvk, None, &named(LEASE)).await?;
-    Ok(Operators { earlier_leaders, claims, leaders, has_managed_applications })
-}
-
-fn has_finalizer(application: &Value) -> bool {
-    application["metadata"]["finalizers"].as_array().is_some_and(|all| all.contains(&FINALIZER.into()))
+    Ok(Operators { claims, leaders })
 }
 
 /// The owner references of the claim.

@@ -14,7 +14,7 @@ use crate::reason::Code;
 
 /// `attachments` of a grant.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
-pub enum AttachmentMode {
+pub(crate) enum AttachmentMode {
     /// The Application may have none.
     #[default]
     Denied,

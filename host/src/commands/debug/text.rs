@@ -168,7 +168,7 @@ pub(crate) fn rollback_plan(plan: &RollbackPlan, is_dry_run: bool) -> String {
     if let Some(review) = &plan.review {
         return crate::commands::plan::text::print_for(&review.to_review(), is_dry_run) + &approval;
     }
-    // It would be refused, or the operator is of 0.1.2 or earlier.
+    // It would be refused.
     let mut text = format!("A rollback from revision {} to revision {} ", plan.from, plan.revision);
     text += match plan.problem {
         Some(_) => "would not be applied.\n",

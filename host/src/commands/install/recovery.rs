@@ -231,7 +231,7 @@ async fn restore(
     let scope = Scope::One(earlier.id.clone());
     let statuses = statuses(session, earlier).await?;
     let target = base.or_else(|| last_success(&statuses)).and_then(|base| rollback_target(&statuses, base));
-    // An operator of 0.1.2 or earlier reports a rollback later than the release record does.
+    // The status reports a rollback later than the release record does.
     let is_applied = |it: &&Value| has_applied_spec(it) && earlier.held_rollback().is_none();
     let mut applied = earlier.application.as_ref().filter(is_applied);
     if target.is_none() && applied.is_none() {

@@ -22,7 +22,7 @@ use super::release::Release;
 use crate::commands::debug::Session;
 use crate::output;
 
-mod without_change;
+mod module;
 
 pub(super) const POLL: Duration = Duration::from_millis(250);
 
@@ -138,9 +138,9 @@ impl<'a> Submitted<'a> {
         if !self.is_uninstall() && !is_rollback && live["spec"] != self.written["spec"] {
             return Err(Report::new(Code::RequestChanged.as_str(), "somebody else has changed the Application"));
         }
-        let answer = match CommandAnswer::of(self.written, live) {
-            CommandAnswer::Unsupported => Box::pin(without_change::answer(session, self, live)).await?,
-            answer => answer,
+        let answer = match self.rollback_to.filter(|_| self.id.is_module()) {
+            Some(revision) => Box::pin(module::answer(session, self, live, revision)).await?,
+            None => CommandAnswer::of(self.written, live),
         };
         match answer {
             CommandAnswer::Pending if self.goal == Goal::Accepted => {
@@ -149,7 +149,7 @@ impl<'a> Submitted<'a> {
                     .and_then(|it| it.change_in(&status))
                     .is_some_and(|it| it.revision.is_some()))
             }
-            CommandAnswer::Pending | CommandAnswer::Unsupported => Ok(false),
+            CommandAnswer::Pending => Ok(false),
             // The operator removes the request next, and must not remove that of a later command.
             CommandAnswer::Succeeded => Ok(!is_rollback || live["metadata"]["annotations"][ROLLBACK_TO].is_null()),
             CommandAnswer::Ended(failure) => Err(failure.into()),
@@ -179,16 +179,12 @@ pub(super) async fn after_rollback<F: Future<Output = Result<Release, Report>>>(
     if release.application.as_ref().is_some_and(is_rolling_back) {
         output::tell("waiting for the rollback that was requested before");
     }
-    while let Some(live) = release.application.as_ref().filter(|it| is_rolling_back(it)) {
+    while release.application.as_ref().is_some_and(is_rolling_back) {
         let stopped = |code: Code, message: &str| {
             Report::new(code.as_str(), format!("{message}; nothing was changed"))
                 .at(release.to_string())
                 .hint(format!("see barbless why {release}; to withdraw it, remove the annotation {ROLLBACK_TO}"))
         };
-        let status = status_of(live);
-        if status.change.is_none() && status.pending_deletion.is_some() && !is_deletion_approved(live) {
-            return Err(stopped(Code::ApprovalRequired, "a rollback waits for the approval of a deletion"));
-        }
         if begun.elapsed() >= timeout {
             return Err(stopped(Code::TimedOut, "a rollback is still going on"));
         }

@@ -329,7 +329,6 @@ export interface PackageState {
 /** A deletion that waits for approval. */
 export interface PendingDeletion {
   id: string;
-  /** Empty if the operator is 0.1.1. */
   objects: string[];
 }
 

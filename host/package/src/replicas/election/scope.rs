@@ -32,14 +32,10 @@ pub struct Scope<'a> {
 /// What the cluster shows of its operators.
 #[derive(Debug, Clone, Default)]
 pub struct Operators {
-    /// The leader election Leases of all operators, listed before the claims.
-    pub earlier_leaders: Vec<Value>,
     /// All Leases named [`SCOPE_LEASE`].
     pub claims: Vec<Value>,
-    /// The leader election Leases of all operators, listed after the claims.
+    /// The leader election Leases of all operators.
     pub leaders: Vec<Value>,
-    /// Whether an Application in the watched namespace has the operator's finalizer.
-    pub has_managed_applications: bool,
 }
 
 /// Whether a Lease has a confirmed claim.
@@ -99,25 +95,7 @@ impl Scope<'_> {
             let message = format!("{} already manages the Applications in {watched}", describe(other));
             return Err(Code::OperatorConflict.failure(message).hint(hint));
         }
-        // Versions before 0.1.2 make no claim, so their namespaces are unknown. If we are new and ours are already managed,
-        // it is probably by them.
-        let is_new = !operators.leaders.iter().any(|it| namespace_of(it) == self.namespace);
-        let may_overlap = self.watched.is_none() || (is_new && operators.has_managed_applications);
-        // The lists are not one snapshot. An operator that starts or is removed between them also appears without a claim, so
-        // only one that led both before and after the list of claims is known to make none.
-        let makes_no_claim = |other: &str| {
-            let was_leading = |lease: &Value| namespace_of(lease) == other && live_holder(lease, now).is_some();
-            !claims.contains_key(other) && operators.earlier_leaders.iter().any(was_leading)
-        };
-        match running.keys().find(|other| may_overlap && **other != self.namespace && makes_no_claim(other)) {
-            Some(other) => {
-                let message = format!("{} is running and may manage the same Applications", describe(other));
-                let hint = "stop that operator, or upgrade it to 0.1.2 or later and give each a different --watch-namespace; \
-                     if it has stopped, delete its Lease or wait until that expires";
-                Err(Code::OperatorConflict.failure(message).hint(hint))
-            }
-            None => Ok(()),
-        }
+        Ok(())
     }
 }
 
@@ -154,44 +132,9 @@ mod tests {
         ] {
             for leaders in [vec![], vec![leader(namespace, "pod-1", 99)]] {
                 let claims = vec![claim(namespace, theirs)];
-                let earlier_leaders = leaders.clone();
-                let outcome =
-                    check(ours, &Operators { earlier_leaders, claims, leaders, has_managed_applications: true });
+                let outcome = check(ours, &Operators { claims, leaders });
                 assert_eq!(outcome.is_ok(), is_allowed, "{namespace} {theirs:?} {ours:?}");
             }
-        }
-    }
-
-    #[test]
-    fn an_operator_without_a_claim_counts_only_while_it_runs() {
-        let (live, own) = (leader("first", "pod-1", 99), leader("ours", "", 0));
-        for (ours, leaders, has_managed_applications, is_allowed) in [
-            (None, vec![live.clone()], false, false),
-            (None, vec![leader("first", "pod-1", 88)], true, true),
-            (None, vec![leader("first", "", 99)], true, true),
-            (None, vec![leader("ours", "pod-1", 99)], true, true),
-            (Some("shop"), vec![live.clone()], false, true),
-            (Some("shop"), vec![live.clone()], true, false),
-            (Some("shop"), vec![live, own], true, true),
-        ] {
-            let earlier_leaders = leaders.clone();
-            let operators = Operators { earlier_leaders, claims: Vec::new(), leaders, has_managed_applications };
-            assert_eq!(check(ours, &operators).is_ok(), is_allowed, "{ours:?} {operators:?}");
-        }
-    }
-
-    #[test]
-    fn an_operator_that_starts_or_ends_between_the_lists_is_not_taken_for_an_old_version() {
-        let live = leader("first", "pod-1", 99);
-        let released = leader("first", "", 99);
-        for (earlier_leaders, leaders, is_allowed) in [
-            (vec![], vec![live.clone()], true),
-            (vec![released], vec![live.clone()], true),
-            (vec![live.clone()], vec![], true),
-            (vec![live], vec![leader("first", "pod-2", 99)], false),
-        ] {
-            let operators = Operators { earlier_leaders, claims: Vec::new(), leaders, has_managed_applications: true };
-            assert_eq!(check(Some("shop"), &operators).is_ok(), is_allowed, "{operators:?}");
         }
     }
 }

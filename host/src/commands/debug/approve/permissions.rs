@@ -136,19 +136,15 @@ pub(super) fn text(review: &PermissionReview, is_dry_run: bool) -> String {
     }
     let whole = plan.review.as_ref().map(|it| text::print_for(&it.to_review(), is_dry_run));
     if whole.is_none() {
-        section("Plan:", outline(plan));
+        section("Plan:", why_no_plan(plan));
     }
     let request: String = lines.iter().map(|line| printable(line, false) + "\n").collect();
     request + &whole.map(|it| format!("\n{it}")).unwrap_or_default()
 }
 
-/// Why there is no plan, or the list that an operator of 0.1.2 or earlier sends in place of one.
-fn outline(plan: &ReviewedPlan) -> Vec<String> {
-    let operations = plan.operations.iter().flatten().map(|it| format!("hook '{}': {}", it.hook, it.operation));
-    let objects = plan.objects.iter().flatten().map(|it| format!("{} {}", it.change, it.object));
+fn why_no_plan(plan: &ReviewedPlan) -> Vec<String> {
     let notes = [(&plan.problem, "incomplete"), (&plan.unavailable, "not available"), (&plan.hint, "help")];
     let notes = notes.into_iter().filter_map(|(note, label)| Some(format!("{label}: {}", note.as_ref()?)));
     // A problem can quote the package, so its further lines are indented more than any item.
-    let notes = notes.flat_map(|it| Vec::from_iter(it.replace('\n', "\n    ").lines().map(str::to_owned)));
-    operations.chain(objects).chain(notes).collect()
+    notes.flat_map(|it| Vec::from_iter(it.replace('\n', "\n    ").lines().map(str::to_owned))).collect()
 }

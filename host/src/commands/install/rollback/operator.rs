@@ -146,7 +146,7 @@ pub(crate) struct ReviewedRollback {
     revision: u32,
     /// The last revision of the plan.
     from: u32,
-    /// Absent if the operator is of 0.1.2 or earlier.
+    /// Absent if the rollback had no plan to show.
     #[serde(flatten, deserialize_with = "with_changes::optional")]
     scope: Option<PlanScope>,
 }

@@ -72,7 +72,7 @@ impl UninstallPlan {
         Err(failure.hint("upgrade the release with that permission, or skip all delete hooks with --no-hooks").into())
     }
 
-    /// For an uninstall that keeps data. A delete hook or an older operator may still delete some.
+    /// For an uninstall that keeps data. A delete hook may still delete some.
     pub(super) fn require_no_data_loss(&self) -> Result<(), Report> {
         if self.review.as_ref().is_none_or(|it| it.deleted_data.is_empty()) {
             return Ok(());

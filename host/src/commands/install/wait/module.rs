@@ -1,57 +1,21 @@
-//! The answer for a module, or of an operator of 0.1.3 or earlier. Neither has `status.change`.
+//! The answer to the rollback of a module, which has no `status.change`.
 
 use barbless_engine::documents::{Status, convert};
-use barbless_engine::format::text_of;
-use barbless_engine::report::{Exit, Report};
+use barbless_engine::report::Report;
 use barbless_inspect::leader::NO_SUCH_HOOK;
 use barbless_inspect::query::Scope;
 use barbless_inspect::status;
-use barbless_lifecycle::install::Progress;
-use barbless_lifecycle::install::answer::{CommandAnswer, is_deletion_approved};
-use barbless_lifecycle::install::rollback_status::reports_rollback;
+use barbless_lifecycle::install::answer::CommandAnswer;
 use barbless_package::reason::Code;
-use barbless_package::request::{ROLLBACK_TO, UPGRADE};
+use barbless_package::request::ROLLBACK_TO;
 use barbless_release::application::AnnotationRequests;
-use barbless_release::release::ReleaseStatus;
 use serde_json::Value;
 
 use super::Submitted;
 use crate::commands::debug::Session;
-use crate::commands::install::{ask_if_allowed, release};
+use crate::commands::install::release;
 
-pub(super) async fn answer(session: &Session, request: &Submitted<'_>, live: &Value) -> Result<CommandAnswer, Report> {
-    if let Some(revision) = request.rollback_to {
-        return Box::pin(of_rollback(session, request, live, revision)).await;
-    }
-    Ok(match Progress::of(live) {
-        Progress::Applied if !request.is_uninstall() && is_upgraded(session, request, live).await? => {
-            CommandAnswer::Succeeded
-        }
-        // The conditions may still be those of the request before.
-        stalled @ Progress::Stalled(reason)
-            if stalled != Progress::of(request.written) && !is_deletion_approved(live) =>
-        {
-            CommandAnswer::Failed(reason.to_owned())
-        }
-        _ => CommandAnswer::Pending,
-    })
-}
-
-/// Whether the conditions are about the request. That is open only if it has left the generation as it was.
-async fn is_upgraded(session: &Session, request: &Submitted<'_>, live: &Value) -> Result<bool, Report> {
-    let upgrade = |application: &Value| text_of(&application["metadata"]["annotations"][UPGRADE]).to_owned();
-    if upgrade(request.written).is_empty() || Progress::of(request.written) != Progress::Applied {
-        return Ok(true);
-    }
-    let last = ask_if_allowed(session, session.cluster.latest_release(request.id)).await?.flatten();
-    Ok(match last.zip(request.base) {
-        Some((last, base)) => last.revision > base && last.status == ReleaseStatus::Deployed,
-        // It is the only acknowledgement that 0.1.3 gives to a user who may not read the records.
-        None => upgrade(live).is_empty(),
-    })
-}
-
-async fn of_rollback(
+pub(super) async fn answer(
     session: &Session,
     request: &Submitted<'_>,
     live: &Value,
@@ -59,26 +23,18 @@ async fn of_rollback(
 ) -> Result<CommandAnswer, Report> {
     let changed = |message| Report::new(Code::RequestChanged.as_str(), message);
     match live["metadata"]["annotations"][ROLLBACK_TO].as_str() {
-        None if Box::pin(is_restored(session, request, live, revision)).await? => Ok(CommandAnswer::Succeeded),
+        None if Box::pin(is_restored(session, request, revision)).await? => Ok(CommandAnswer::Succeeded),
         None => Err(changed("somebody has withdrawn the request")),
         Some(other) if other != revision.to_string() => Err(changed("somebody has asked for another revision")),
         Some(_) => {
-            let is_only_request = match request.id.is_module() {
-                true => AnnotationRequests::read(&convert(&live["metadata"]["annotations"])).1.is_empty(),
-                false => release::parse(live)?.input().refused.is_empty(),
-            };
+            let is_only_request = AnnotationRequests::read(&convert(&live["metadata"]["annotations"])).1.is_empty();
             refused(&status::status(live), is_only_request).map_or(Ok(CommandAnswer::Pending), Err)
         }
     }
 }
 
-async fn is_restored(session: &Session, request: &Submitted<'_>, live: &Value, revision: u32) -> Result<bool, Report> {
-    let id = request.id;
-    let scope = if id.is_module() { Scope::of_module(id.name())? } else { Scope::One(id.clone()) };
-    let history = match release::history(session, &scope).await {
-        Err(report) if report.exit == Exit::Denied && reports_rollback(live) => return Ok(true),
-        history => history?,
-    };
+async fn is_restored(session: &Session, request: &Submitted<'_>, revision: u32) -> Result<bool, Report> {
+    let history = release::history(session, &Scope::of_module(request.id.name())?).await?;
     let mut rollbacks =
         history.iter().filter(|it| Some(it.revision) >= request.base && it.rollback_of == Some(revision));
     Ok(rollbacks.any(|it| matches!(it.status.as_str(), "deployed" | "superseded")))
