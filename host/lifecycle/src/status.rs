@@ -33,6 +33,7 @@ mod facts;
 mod frozen;
 mod health;
 pub(crate) mod internal;
+mod maintenance;
 pub mod object;
 mod paused;
 #[cfg(test)]
@@ -215,6 +216,7 @@ impl Blocker {
 
 pub(crate) fn of(app: &App) -> Status {
     let mut status = of_lifecycle(app);
+    maintenance::mark(&mut status, app);
     // Before the installation, nothing exists that could be frozen.
     if let Some(why) = app.frozen().filter(|_| app.facts().is_installed() || !app.awaits_dependency_output()) {
         frozen::mark(&mut status, why);

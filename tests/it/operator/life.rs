@@ -144,7 +144,8 @@ async fn objects_are_restored_and_in_maintenance_left_alone() {
     assert_eq!(env.list("ConfigMap", LABEL).await.len(), 1);
     env.send("DELETE", "api/v1", "configmaps/web-config", &json!({})).await.unwrap();
     env.change("web", json!({"settings": {"word": "later"}})).await;
-    let web = env.wait_for_application("web", "at rest", |it| condition(it, "Reconciling").is_empty()).await;
+    let web = env.wait_for_application("web", "stalled", |it| condition(it, "Stalled") == "True/InMaintenance").await;
+    assert_eq!(condition(&web, "Ready"), "False/InMaintenance");
     assert_eq!(web["status"]["lastAppliedConfiguration"]["word"], "hello");
     assert_eq!(env.config_map("web-config").await, Value::Null);
 

@@ -316,6 +316,9 @@ impl App {
                 let held = rendered.released.as_ref().filter(|last| last.set_aside.is_some());
                 let held = held.filter(|last| maintenance || last.holds_against(&rendered.digest));
                 self.facts.hold(held.map(|last| last.version.clone()).or_else(|| self.rollback.restored_version()));
+                if maintenance && !is_change && !self.facts.is_held() {
+                    self.facts.spec_applied();
+                }
                 run::after_apply(applies, changed, &mut self.facts)
             }
         };

@@ -12,7 +12,7 @@ use crate::event::Loaded;
 use crate::event::{Failure, Released, Rendered};
 use crate::fixtures::input_builder::{InputBuilder as _, input_of};
 use crate::fixtures::{at, hook, objects, released, schedule};
-use crate::status::Status;
+use crate::status::{Activity, Status};
 use barbless_package::hook::{Binding, Change, WatchEventType};
 use barbless_package::hook::{HookDeclaration, Stage, Trigger};
 use barbless_package::limits;
@@ -427,6 +427,32 @@ fn maintenance_applies_once_and_leaving_it_applies_again() {
     world.observe(input_of("1.0.0").with_settings(json!({"a": 1})));
     world.settle();
     assert!(world.take_log().contains(&"Apply".to_owned()));
+}
+
+#[test]
+fn a_change_that_maintenance_withholds_is_not_reported_as_installed() {
+    let shown = |world: &World| {
+        let status = crate::status::of(&world.app);
+        (status.activity, status.current_version.unwrap())
+    };
+    let mut world = installed();
+    let installed_digest = world.digest.clone();
+    world.observe(input_of("1.0.0").in_maintenance().with_generation(2));
+    world.settle();
+    assert_eq!(shown(&world), (Activity::Current, "1.0.0".to_owned()));
+
+    let changes = [input_of("1.0.0").with_settings(json!({"a": 1})), input_of("2.0.0")];
+    for (generation, changed) in [3, 5].into_iter().zip(changes) {
+        world.digest = "other".into();
+        world.observe(changed.in_maintenance().with_generation(generation));
+        world.settle();
+        assert_eq!(shown(&world), (Activity::Stalled("InMaintenance".to_owned()), "1.0.0".to_owned()));
+
+        world.digest.clone_from(&installed_digest);
+        world.observe(input_of("1.0.0").in_maintenance().with_generation(generation + 1));
+        world.settle();
+        assert_eq!(shown(&world), (Activity::Current, "1.0.0".to_owned()), "a revert ends the wait");
+    }
 }
 
 fn installed() -> World {

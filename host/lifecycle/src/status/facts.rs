@@ -312,7 +312,8 @@ impl Facts {
     }
 
     pub(crate) fn ran(&mut self, version: String, maintenance: bool) {
-        let version = self.held.clone().unwrap_or(version);
+        let withheld = maintenance && self.configured != Condition::True;
+        let version = self.held.clone().or(self.version.clone().filter(|_| withheld)).unwrap_or(version);
         self.updated |= self.version.as_ref().is_some_and(|old| *old != version);
         self.version = Some(version);
         self.hooks = Condition::True;
