@@ -81,7 +81,14 @@ pub struct ReleaseRender {
 /// # Errors
 /// As [`render`](crate::render()). The limits apply to each evaluation of the templates, and the deadline to all together.
 pub fn render_release(input: &Input<'_>, options: &Options, state: &ReleaseState) -> Result<ReleaseRender, Error> {
-    render::with_stack(&input.limits, || recorded::render(input, options, state))
+    render::with_stack(&input.limits, || match recorded::render(input, options, state) {
+        // The mask keeps templates from leaving out a Secret that they find. Others refuse a PVC whose Secret they do not find.
+        Err(error) if !state.suspended.is_empty() && state.lookup_mask != LookupMask::default() => {
+            let unmasked = ReleaseState { lookup_mask: LookupMask::default(), ..state.clone() };
+            recorded::render(input, options, &unmasked).map_err(|_| error)
+        }
+        result => result,
+    })
 }
 
 fn render_and_assign(base: &Renderer<'_>, state: &ReleaseState) -> Result<ReleaseRender, Error> {

@@ -90,6 +90,21 @@ fn certificates() -> String {
 }
 
 #[test]
+fn a_chart_that_refuses_a_volume_without_its_secret_is_installed_again_with_its_password() {
+    let guard = r#"{{ $secret := lookup "v1" "Secret" "ns" "db" }}
+        {{ if and (lookup "v1" "PersistentVolumeClaim" "ns" "data") (not $secret) }}{{ fail "no Secret" }}{{ end }}"#;
+    let password = "password: {{ if $secret }}{{ b64dec $secret.data.password }}{{ else }}{{ randAlpha 16 }}{{ end }}";
+    let mut release = FakeRelease::new(&(guard.to_owned() + &secret("db", password)));
+    release.state.lookup_mask = release.deploy(&json!({})).lookup_mask;
+    let first = release.get("db", "password");
+
+    release.state.suspended = release.state.deployed.clone();
+    release.live = vec![json!({"kind": "PersistentVolumeClaim", "metadata": {"name": "data"}})];
+    release.deploy(&json!({}));
+    assert_eq!(release.get("db", "password"), first);
+}
+
+#[test]
 fn certificates_are_reissued_with_their_keys_for_new_names_and_near_expiry() {
     let mut release = FakeRelease::new(&certificates());
     let start = release.now;
