@@ -11,7 +11,9 @@ use barbless_lifecycle::install::{
     with_later_versions,
 };
 use barbless_package::catalogue::usage::Kind;
-use barbless_package::catalogue::{LOCAL, METADATA_LOADED, ON_DEMAND_ANNOTATION, SCAN_ANNOTATION, VersionId};
+use barbless_package::catalogue::{
+    LOCAL, METADATA_LOADED, ON_DEMAND_ANNOTATION, Published, SCAN_ANNOTATION, VersionId,
+};
 use barbless_package::reason::Code;
 use futures::future::OptionFuture;
 use serde_json::{Value, json};
@@ -282,9 +284,11 @@ impl Repository {
             let is_scanned =
                 status["observedGeneration"] == written["metadata"]["generation"] && *status != written["status"];
             let problem = match loaded {
-                Some(loaded) if loaded["status"] == "True" => {
+                _ if Published::of(&published).is_some_and(|it| it.draft.is_none()) => {
                     return Ok(check_pin(&published, &origin(request)?.digest)?);
                 }
+                // The webhook refuses the version until the operator's next write has removed its label.
+                Some(loaded) if loaded["status"] == "True" => None,
                 _ if !is_scanned => None,
                 Some(loaded) => Some(loaded),
                 None => list(&status["conditions"]).iter().find(|it| it["status"] == "False"),
