@@ -6,44 +6,38 @@
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, sync_channel};
+use std::sync::mpsc::sync_channel;
 use std::sync::{Arc, Mutex};
-use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use barbless_package::error::is_out_of_space;
 use barbless_package::limits::{LimitOverrides, RECORD_DOCUMENTS_BYTES};
 use barbless_package::package::Package;
+use barbless_package::reason::Code;
 use barbless_package::run::external::Exchange;
 use barbless_package::run::{RunInput, RunRecord, SnapshotState};
 use serde::Serialize;
 
+use crate::report::Report;
 use disk::{Disk, Job, NewRecord};
 use packed::PackedRecord;
 use rings::{Kept, Ring, State};
+use writer::Writer;
 
 mod archive;
+mod backlog;
 mod disk;
 mod packed;
 mod recording;
 mod rings;
 pub mod shown;
 mod stored_snapshot;
+mod writer;
 
 pub use archive::Archive;
 pub use archive::component_digest;
 pub use recording::Recording;
 
-/// Records that wait for the disk. A disk that is further behind loses records; memory still has them.
-const UNWRITTEN: usize = 1024;
-/// Inputs of runs that wait for the disk: each may keep documents alive that nothing else needs. A record beyond that is
-/// written without.
-const UNWRITTEN_INPUTS: usize = 64;
-/// The shortest time between two commits. A commit costs more than a small run.
-const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
-/// Jobs that wake the writing thread before the next commit is due. A wake-up for each would cost more than writing it.
-const BATCH: usize = 16;
 /// How long a reader waits for a commit.
 const FLUSH_WAIT: Duration = Duration::from_secs(5);
 /// Bytes of the input of one run that are kept in memory, where there is no disk.
@@ -88,8 +82,28 @@ pub enum RunsError {
     #[error("starting the thread that writes run records")]
     Thread(#[source] std::io::Error),
     /// The disk is too slow, or its thread is gone.
-    #[error("{UNWRITTEN} run records are already waiting to be written")]
+    #[error("too many run records are already waiting to be written")]
     Behind,
+}
+
+impl RunsError {
+    /// For a data folder that [`RunLog::open`] has refused.
+    #[must_use]
+    pub fn report(&self) -> Report {
+        use std::io::ErrorKind::{PermissionDenied, ReadOnlyFilesystem};
+        let report = Report::of(Code::DataDirUnusable.as_str(), self);
+        let Self::Open { source, .. } = self else { return report };
+        match &**source {
+            redb::Error::DatabaseAlreadyOpen => report.hint("give each process a --data-dir of its own"),
+            redb::Error::Io(it) if it.kind() == ReadOnlyFilesystem => {
+                report.hint("mount a writable volume there, or choose another --data-dir")
+            }
+            redb::Error::Io(it) if it.kind() == PermissionDenied => {
+                report.hint("let this user own and write the folder and its files, or choose another --data-dir")
+            }
+            _ => report,
+        }
+    }
 }
 
 fn write_error(error: impl Into<redb::Error>) -> RunsError {
@@ -141,70 +155,6 @@ pub(crate) struct Circumstances {
 pub struct RunLog {
     state: Arc<Mutex<State>>,
     disk: Option<Arc<Writer>>,
-}
-
-/// The thread that writes. What was handed over is on disk once this is dropped.
-#[derive(Debug)]
-struct Writer {
-    jobs: Option<SyncSender<Job>>,
-    thread: Option<JoinHandle<()>>,
-    inputs_waiting: Arc<AtomicUsize>,
-    jobs_sent: AtomicUsize,
-}
-
-impl Writer {
-    fn start(mut disk: Disk) -> Result<Self, RunsError> {
-        let (jobs, inbox) = sync_channel(UNWRITTEN);
-        let inputs_waiting = Arc::new(AtomicUsize::new(0));
-        let waiting = Arc::clone(&inputs_waiting);
-        let thread = std::thread::Builder::new()
-            .name("run-records".to_owned())
-            .spawn(move || write_all(&mut disk, &inbox, &waiting))
-            .map_err(RunsError::Thread)?;
-        Ok(Self { jobs: Some(jobs), thread: Some(thread), inputs_waiting, jobs_sent: AtomicUsize::new(0) })
-    }
-
-    fn hand_over(&self, mut job: Job) -> Result<(), RunsError> {
-        let Some(jobs) = &self.jobs else { return Ok(()) };
-        if let Some(new) = &mut job.record
-            && new.inputs.is_some()
-        {
-            if self.inputs_waiting.load(Ordering::Relaxed) < UNWRITTEN_INPUTS {
-                self.inputs_waiting.fetch_add(1, Ordering::Relaxed);
-            } else {
-                new.inputs = None;
-                new.circumstances = Circumstances::default();
-            }
-        }
-        let counted = usize::from(job.record.as_ref().is_some_and(|new| new.inputs.is_some()));
-        let is_awaited = job.committed.is_some();
-        if jobs.try_send(job).is_err() {
-            self.inputs_waiting.fetch_sub(counted, Ordering::Relaxed);
-            return Err(RunsError::Behind);
-        }
-        if is_awaited || self.jobs_sent.fetch_add(1, Ordering::Relaxed).is_multiple_of(BATCH) {
-            self.wake();
-        }
-        Ok(())
-    }
-
-    fn wake(&self) {
-        if let Some(thread) = &self.thread {
-            thread.thread().unpark();
-        }
-    }
-}
-
-impl Drop for Writer {
-    fn drop(&mut self) {
-        self.jobs = None;
-        self.wake();
-        if let Some(thread) = self.thread.take()
-            && thread.join().is_err()
-        {
-            tracing::error!("the thread that writes run records panicked: this is a bug in Barbless");
-        }
-    }
 }
 
 /// The library of the data file panics on some damage. Such a panic leaves nothing of ours half done.
@@ -259,14 +209,16 @@ impl RunLog {
         guarded(&shown, || {
             // Inputs of runs hold secrets.
             owner_only(path).map_err(|error| failed(&shown, redb::Error::Io(error)))?;
-            let (disk, records) = Disk::open(path, documents_bytes).map_err(|error| failed(&shown, error))?;
+            let disk = Disk::open(path, documents_bytes).map_err(|error| failed(&shown, error))?;
+            let records = disk.records().map_err(|error| failed(&shown, error))?;
             let mut state = State::default();
             let mut dropped = Vec::new();
             for (mut record, bytes) in records {
                 state.last_id = state.last_id.max(record.id);
                 dropped.extend(state.keep(Kept { record: PackedRecord::of(&mut record), input: None, bytes }));
             }
-            let log = Self { state: Arc::new(Mutex::new(state)), disk: Some(Arc::new(Writer::start(disk)?)) };
+            let writer = Writer::start(disk, path.to_owned(), documents_bytes)?;
+            let log = Self { state: Arc::new(Mutex::new(state)), disk: Some(Arc::new(writer)) };
             // An earlier process may have been too far behind to drop them.
             log.drop_on_disk(&dropped);
             Ok(log)
@@ -401,13 +353,13 @@ impl RunLog {
     fn hand_over(&self, record: Option<NewRecord>, dropped: &[(String, u64)]) -> Result<(), RunsError> {
         let Some(disk) = &self.disk else { return Ok(()) };
         let dropped = dropped.iter().map(|(application, id)| disk::key(application, *id)).collect();
-        disk.hand_over(Job { record, dropped, committed: None })
+        disk.hand_over(Job { record, dropped, ..Job::default() })
     }
 
     /// Blocks until an [`Archive`] would have the records that were added so far, unless the disk is behind.
     pub fn flush(&self) {
         let (committed, done) = sync_channel(1);
-        let job = Job { record: None, dropped: Vec::new(), committed: Some(committed) };
+        let job = Job { committed: Some(committed), ..Job::default() };
         if self.disk.as_ref().is_some_and(|disk| disk.hand_over(job).is_ok()) {
             let _ = done.recv_timeout(FLUSH_WAIT);
         }
@@ -465,53 +417,6 @@ fn owner_only(path: &Path) -> std::io::Result<()> {
     let file = std::fs::OpenOptions::new().create(true).append(true).mode(0o600).open(path)?;
     // It may have been there before.
     file.set_permissions(std::fs::Permissions::from_mode(0o600))
-}
-
-/// The jobs of one commit.
-struct Batch {
-    due: Instant,
-    /// Those that came while the thread slept are taken after the commit is due. The bound keeps a burst from delaying it.
-    late_jobs_left: usize,
-}
-
-impl Batch {
-    fn next(&mut self, inbox: &Receiver<Job>) -> Option<Job> {
-        while let Some(wait) = self.due.checked_duration_since(Instant::now()) {
-            match inbox.try_recv() {
-                Ok(job) => return Some(job),
-                Err(TryRecvError::Empty) => std::thread::park_timeout(wait),
-                Err(TryRecvError::Disconnected) => return None,
-            }
-        }
-        self.late_jobs_left = self.late_jobs_left.checked_sub(1)?;
-        inbox.try_recv().ok()
-    }
-}
-
-/// Writes what comes, several at a time, until nobody can send any more.
-fn write_all(disk: &mut Disk, inbox: &Receiver<Job>, inputs_waiting: &AtomicUsize) {
-    let (mut failing, mut due) = (false, Instant::now());
-    while let Ok(first) = inbox.recv() {
-        let (mut first, mut committed) = (Some(first), None);
-        let mut batch = Batch { due, late_jobs_left: BATCH };
-        // After a quiet time, the first record is committed at once.
-        let jobs = std::iter::from_fn(|| {
-            let mut job = first.take().or_else(|| committed.is_none().then(|| batch.next(inbox))?)?;
-            committed = job.committed.take();
-            let inputs = job.record.iter().filter(|it| it.inputs.is_some()).count();
-            inputs_waiting.fetch_sub(inputs, Ordering::Relaxed);
-            Some(job)
-        });
-        let written = guarded(disk::FILE, || disk.write(jobs));
-        // The file could not even be prepared for writing.
-        let lost = first.iter().filter_map(|job| job.record.as_ref()?.inputs.as_ref()).count();
-        inputs_waiting.fetch_sub(lost, Ordering::Relaxed);
-        due = Instant::now() + COMMIT_INTERVAL;
-        if let (false, Err(error)) = (std::mem::replace(&mut failing, written.is_err()), written) {
-            let error = crate::report::chain(&error);
-            tracing::warn!(error, "cannot write run records; new ones are kept in memory only");
-        }
-    }
 }
 
 /// How many bytes an input has as JSON text; nothing if it has more than this. No more of it is looked at.

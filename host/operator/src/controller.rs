@@ -105,9 +105,7 @@ impl Operator {
         let configuration = surroundings::first(&cluster, &config).await?;
         let fleet = Fleet::new(configuration, surroundings::unlisted_modules(&cluster, &config).await);
         let runs = match &config.data_dir {
-            Some(dir) => RunLog::open(dir).map_err(|error| {
-                Report::of(Code::DataDirUnusable.as_str(), &error).hint("give each operator a --data-dir of its own")
-            })?,
+            Some(dir) => RunLog::open(dir).map_err(|error| error.report())?,
             None => RunLog::in_memory(),
         };
         let https = server::Server::bind(&config.https, &cluster, &config.namespace, config.modules.is_some()).await?;

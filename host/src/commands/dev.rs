@@ -280,7 +280,7 @@ async fn start(
     let grants = grants(args.grants.as_deref())?;
     let sandbox = setup::development_sandbox(cache(args))?.with_overrides(grants.limits(args.limits.overrides()));
     let runs = match runs_dir {
-        Some(dir) => RunLog::open(dir).map_err(|error| Report::of(Code::DataDirUnusable.as_str(), &error))?,
+        Some(dir) => RunLog::open(dir).map_err(|error| error.report())?,
         None => RunLog::in_memory(),
     };
     // The cluster begins empty.

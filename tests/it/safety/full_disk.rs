@@ -3,6 +3,7 @@
 
 use std::process::Stdio;
 
+use barbless_engine::run_store::Archive;
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
@@ -44,10 +45,24 @@ async fn the_operator_works_with_a_data_folder_that_is_full_or_fills_up() {
         env.install(name, package, json!({})).await;
         env.ready(name).await;
         let pid = Pid::from_raw(operator.id().unwrap().cast_signed());
-        prlimit(pid, Resource::Fsize, Rlimit { current: Some(0), maximum: Some(0) }).unwrap();
+        let maximum = (limit != "unlimited").then_some(0);
+        prlimit(pid, Resource::Fsize, Rlimit { current: Some(0), maximum }).unwrap();
         env.change(name, json!({"settings": {"word": "changed"}})).await;
         env.shows(name, "word", json!("changed")).await;
         logged("kept in memory only").await;
+        if maximum.is_none() {
+            prlimit(pid, Resource::Fsize, Rlimit { current: None, maximum }).unwrap();
+            let stored = || Some(Archive::open(&env.path("data")).ok()?.records().ok()?.last()?.started_unix_ms);
+            let freed_at = jiff::Timestamp::now().as_millisecond().unsigned_abs();
+            let mut word = 0;
+            eventually("a new record on disk", async || {
+                word += 1;
+                env.change(name, json!({"settings": {"word": word.to_string()}})).await;
+                env.shows(name, "word", json!(word.to_string())).await;
+                stored().filter(|it| *it > freed_at).ok_or_else(|| log.borrow().clone())
+            })
+            .await;
+        }
         env.delete(name).await;
         rustix::process::kill_process(pid.unwrap(), rustix::process::Signal::TERM).unwrap();
         assert!(operator.wait().await.unwrap().success());

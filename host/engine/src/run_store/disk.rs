@@ -15,6 +15,7 @@ use flate2::write::ZlibEncoder;
 use redb::{ConcurrencyMode, ReadTransaction, ReadableTable, Table, TableDefinition, TableError};
 use serde::Serialize;
 
+use super::backlog::Reservation;
 use super::stored_snapshot::{CHAIN_CHANGES_MAX, StoredSnapshot};
 use super::{Circumstances, Inputs, RunsError, write_error};
 
@@ -38,6 +39,9 @@ pub(super) const PROCESS_OPTIONS: &str = "process-options ";
 const UNPACKED_BYTES: usize = 2048;
 /// Memory for pages of the file; the library takes 1 GiB unless told. The kernel caches the rest.
 const CACHE_BYTES: usize = 1024 * 1024;
+const PAGE_BYTES: u64 = 4096;
+/// A commit follows once this part of the room for documents has been written. Until then, no deleted one leaves its room.
+const COMMIT_FRACTION: u64 = 16;
 
 /// The key of a record.
 pub(super) fn key(application: &str, id: u64) -> String {
@@ -71,9 +75,11 @@ pub(super) fn builder() -> redb::Builder {
 }
 
 /// One record to write, and the keys of those that leave the rings.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Job {
     pub(super) record: Option<NewRecord>,
+    /// The memory of the record counts until the job is dropped.
+    pub(super) reservation: Option<Reservation>,
     pub(super) dropped: Vec<String>,
     /// Asks for a commit, and is dropped after it.
     pub(super) committed: Option<std::sync::mpsc::SyncSender<()>>,
@@ -91,6 +97,20 @@ pub(super) struct NewRecord {
     pub(super) circumstances: Circumstances,
 }
 
+impl NewRecord {
+    /// The run can then not be replayed.
+    pub(super) fn forget_input(&mut self) {
+        self.inputs = None;
+        self.circumstances = Circumstances::default();
+    }
+}
+
+/// The room of a document in the file, which gives a large one a power of two of pages.
+fn room_for(document: &[u8]) -> u64 {
+    let bytes = document.len() as u64;
+    if bytes < PAGE_BYTES { bytes } else { (bytes + PAGE_BYTES).next_power_of_two() }
+}
+
 /// The file, as its one writer has it.
 pub(super) struct Disk {
     database: redb::Database,
@@ -103,8 +123,10 @@ pub(super) struct Disk {
 #[derive(Debug, Default)]
 struct Uses {
     documents: BTreeMap<String, Use>,
-    /// Bytes of all documents, compressed.
+    /// The room of all documents.
     bytes: u64,
+    /// That of the documents that were written since the last commit.
+    uncommitted_bytes: u64,
     /// Keys of the records whose input is kept, by their ids.
     inputs: BTreeSet<(u64, String)>,
 }
@@ -126,14 +148,16 @@ struct Tables<'txn> {
 }
 
 impl Disk {
-    /// Opens or makes the file, and reads all records with their size.
-    pub(super) fn open(path: &Path, most: u64) -> Result<(Self, Vec<(RunRecord, usize)>), redb::Error> {
+    /// Opens or makes the file.
+    pub(super) fn open(path: &Path, most: u64) -> Result<Self, redb::Error> {
         let database = builder().create(path)?;
-        let read = redb::ReadableDatabase::begin_read(&database)?;
-        let records = records(&read)?;
-        let uses = Uses::read(&read)?;
-        drop(read);
-        Ok((Self { database, uses, most }, records))
+        let uses = Uses::read(&redb::ReadableDatabase::begin_read(&database)?)?;
+        Ok(Self { database, uses, most })
+    }
+
+    /// See [`records`].
+    pub(super) fn records(&self) -> Result<Vec<(RunRecord, usize)>, redb::Error> {
+        records(&redb::ReadableDatabase::begin_read(&self.database)?)
     }
 
     #[cfg(test)]
@@ -141,18 +165,10 @@ impl Disk {
         self.uses.bytes
     }
 
-    /// Writes records as they come, and commits them together.
+    /// Writes records as they come, and commits them together. It may leave some for the next call. After an error, the file has
+    /// to be opened again.
     pub(super) fn write(&mut self, jobs: impl Iterator<Item = Job>) -> Result<(), RunsError> {
-        let written = self.try_write(jobs);
-        if written.is_err() {
-            // What was counted is not what is there.
-            let read = redb::ReadableDatabase::begin_read(&self.database).map_err(write_error)?;
-            self.uses = Uses::read(&read).map_err(write_error)?;
-        }
-        written
-    }
-
-    fn try_write(&mut self, jobs: impl Iterator<Item = Job>) -> Result<(), RunsError> {
+        self.uses.uncommitted_bytes = 0;
         let write = self.database.begin_write().map_err(write_error)?;
         {
             let mut tables = Tables {
@@ -171,6 +187,9 @@ impl Disk {
                     self.uses.forget(&mut tables, key)?;
                 }
                 self.uses.make_room(&mut tables, self.most)?;
+                if self.uses.uncommitted_bytes > self.most / COMMIT_FRACTION {
+                    break;
+                }
             }
         }
         write.commit().map_err(write_error)
@@ -196,7 +215,7 @@ impl Uses {
         if let Some(documents) = table(read, DOCUMENTS)? {
             for entry in documents.iter()? {
                 let (name, document) = entry?;
-                let bytes = document.value().len() as u64;
+                let bytes = room_for(document.value());
                 uses.bytes += bytes;
                 uses.documents.entry(name.value().to_owned()).or_default().bytes = bytes;
             }
@@ -268,13 +287,15 @@ impl Uses {
         }
         for (name, bytes) in packed {
             tables.documents.insert(name.as_str(), bytes.as_slice()).map_err(write_error)?;
-            self.bytes += bytes.len() as u64;
+            let bytes = room_for(&bytes);
+            self.bytes += bytes;
+            self.uncommitted_bytes += bytes;
             let (parent, changes_left) = chains.remove(&name).unwrap_or_default();
             if let Some(parent) = parent {
                 tables.parents.insert(name.as_str(), parent.as_bytes()).map_err(write_error)?;
                 self.documents.entry(parent).or_default().inputs += 1;
             }
-            self.documents.insert(name, Use { inputs: 0, bytes: bytes.len() as u64, changes_left });
+            self.documents.insert(name, Use { inputs: 0, bytes, changes_left });
         }
         let list = serde_json::to_vec(&names).map_err(RunsError::Encode)?;
         tables.inputs.insert(new.key.as_str(), list.as_slice()).map_err(write_error)?;

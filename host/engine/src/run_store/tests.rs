@@ -4,13 +4,16 @@ use std::time::{Duration, Instant};
 use barbless_package::hook::{Stage, Trigger};
 use barbless_package::limits::{RECORD_INPUT_BYTES, RUN_RECORDS, WEBHOOK_RECORDS};
 use barbless_package::package::PackageSource;
+use barbless_package::run::external::{HttpResponse, Request, Response};
 use barbless_package::run::{
     InputOutline, Instance, LogLevel, LogLine, RunEnd, Snapshot, SnapshotItem, SnapshotOutline, Usage,
 };
 use barbless_package::values;
 use serde_json::json;
 
+use super::backlog::{Backlog, INPUT_BYTES, TEXT_BYTES};
 use super::rings::{ALL_BYTES, RETIRED, RING_BYTES};
+use super::writer::{BATCH, Batch, UNWRITTEN};
 use super::*;
 
 fn instance() -> Instance {
@@ -71,7 +74,7 @@ fn the_ring_is_bounded_and_survives_on_disk() {
 fn a_commit_that_is_due_takes_waiting_jobs_but_not_a_whole_burst() {
     let (jobs, inbox) = sync_channel(UNWRITTEN);
     for _ in 0..BATCH + 3 {
-        jobs.send(Job { record: None, dropped: Vec::new(), committed: None }).unwrap();
+        jobs.send(Job::default()).unwrap();
     }
     let taken = || {
         let mut batch = Batch { due: Instant::now() - Duration::from_secs(1), late_jobs_left: BATCH };
@@ -173,7 +176,16 @@ fn a_damaged_file_is_put_aside() {
 fn a_file_that_another_process_has_stays_where_it_is() {
     let folder = tempfile::tempdir().unwrap();
     let _first = RunLog::open(folder.path()).unwrap();
-    assert!(matches!(RunLog::open(folder.path()), Err(RunsError::Open { .. })));
+    let report = RunLog::open(folder.path()).unwrap_err().report();
+    assert_eq!(report.hint.as_deref(), Some("give each process a --data-dir of its own"), "{report}");
+}
+
+#[test]
+fn a_folder_that_cannot_be_written_has_its_own_advice() {
+    use std::io::ErrorKind::{PermissionDenied, ReadOnlyFilesystem};
+    let advice = |kind: std::io::ErrorKind| failed("data", std::io::Error::from(kind).into()).report().hint.unwrap();
+    assert!(advice(ReadOnlyFilesystem).contains("writable volume"));
+    assert!(advice(PermissionDenied).contains("let this user own and write"));
 }
 
 fn input(objects: usize, value: &str) -> RunInput {
@@ -311,7 +323,7 @@ fn a_changing_snapshot_is_stored_as_its_changes_and_read_whole_after_a_restart()
         assert_eq!(archive.input(record).unwrap(), *input, "run {}", record.id);
     }
     drop(archive);
-    let stored_bytes = || Disk::open(&folder.path().join(disk::FILE), u64::MAX).unwrap().0.document_bytes();
+    let stored_bytes = || Disk::open(&folder.path().join(disk::FILE), u64::MAX).unwrap().document_bytes();
     assert!((1..500_000).contains(&stored_bytes()), "500 whole snapshots have 4 MB, and these {}", stored_bytes());
     let log = RunLog::open(folder.path()).unwrap();
     (0..RUN_RECORDS).for_each(|_| log.add(record("demo.a"), None).1.unwrap());
@@ -332,20 +344,89 @@ fn an_input_that_is_too_large_is_not_kept_and_its_record_is() {
     assert!(!archive.has_input(&record).unwrap());
 }
 
+/// Text that hardly compresses.
+fn noise(state: &mut u64, length: usize) -> String {
+    let next = |_| {
+        *state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        char::from(b'!' + (*state >> 33) as u8 % 90)
+    };
+    (0..length).map(next).filter(|c| !matches!(c, '"' | '\\')).collect()
+}
+
+/// A record whose run has received this many bytes, and whose values have a text of that length.
+fn waiting(response_bytes: usize, value_bytes: usize) -> NewRecord {
+    let (record, inputs) = run(&input(1, &"x".repeat(value_bytes)), b"\0asm");
+    let response = Response::Http(HttpResponse { status: 200, headers: Vec::new(), body: vec![0; response_bytes] });
+    let exchanges = vec![Exchange { request: Request::Task, response }];
+    NewRecord {
+        key: String::new(),
+        text: Vec::new(),
+        outline: record.input,
+        component: record.component,
+        inputs,
+        circumstances: Circumstances { exchanges, ..Circumstances::default() },
+    }
+}
+
+#[test]
+fn inputs_wait_for_the_disk_within_a_bound_in_bytes() {
+    const PART: usize = INPUT_BYTES / 4;
+    let backlog = Backlog::default();
+    // Whether each of these records keeps its input, if none of them is written meanwhile.
+    let kept = |sizes: &[(usize, usize)]| {
+        let admitted = Vec::from_iter(sizes.iter().map(|&(response_bytes, value_bytes)| {
+            let mut record = waiting(response_bytes, value_bytes);
+            let reservation = backlog.admit(&mut record).unwrap();
+            assert_eq!(record.inputs.is_some(), !record.circumstances.exchanges.is_empty());
+            (reservation, record.inputs.is_some())
+        }));
+        Vec::from_iter(admitted.iter().map(|it| it.1))
+    };
+    assert_eq!(kept(&[(PART, 1), (PART, 1), (PART, 1), (PART, 1), (1, 1)]), [true, true, true, false, true]);
+    assert_eq!(kept(&[(5 * PART, 1), (1, 1)]), [true, false], "one run may have more");
+    assert_eq!(kept(&[(1, PART); 5]), [true; 5], "shared values count once");
+    assert_eq!(kept(&[0, 1, 2, 3].map(|it| (1, PART + it))), [true, true, true, false]);
+}
+
+#[test]
+fn a_record_is_refused_while_too_much_text_waits() {
+    let backlog = Backlog::default();
+    let admit = || backlog.admit(&mut NewRecord { text: vec![0; TEXT_BYTES / 2], ..waiting(0, 0) });
+    let mut admitted = vec![admit().unwrap(), admit().unwrap()];
+    assert!(admit().is_none());
+    admitted.pop();
+    assert!(admit().is_some());
+}
+
+#[test]
+fn the_file_keeps_its_size_while_inputs_replace_each_other() {
+    use std::os::unix::fs::MetadataExt as _;
+    const MOST: u64 = 4 << 20;
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join(disk::FILE);
+    let mut disk = Disk::open(&path, MOST).unwrap();
+    let mut state = 1;
+    // Compressed, they are just above a power of two, which wastes most room.
+    let jobs = (0..150).map(|id| {
+        let mut record = NewRecord { key: disk::key("demo.a", id), ..waiting(0, 0) };
+        record.circumstances.exchanges[0].response = Response::Failed(noise(&mut state, 160_000));
+        Job { record: Some(record), ..Job::default() }
+    });
+    let mut jobs = jobs.peekable();
+    while jobs.peek().is_some() {
+        disk.write(&mut jobs).unwrap();
+        let used = std::fs::metadata(&path).unwrap().blocks() * 512;
+        assert!(used <= MOST * 3 / 2, "{used}");
+    }
+}
+
 #[test]
 fn the_oldest_inputs_make_room() {
     let folder = tempfile::tempdir().unwrap();
     let log = RunLog::read(&folder.path().join(disk::FILE), 2_000_000).unwrap();
     let (mut records, mut state) = (Vec::new(), 1_u64);
-    // Text that does not compress, so that a few runs are more than all may have.
     for _ in 0..14 {
-        let text: String = (0..200_000)
-            .map(|_| {
-                state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-                char::from(b'!' + (state >> 33) as u8 % 90)
-            })
-            .filter(|c| !matches!(c, '"' | '\\'))
-            .collect();
+        let text = noise(&mut state, 200_000);
         let (record, inputs) = run(&input(0, &text), b"\0asm");
         records.push(log.add(record, inputs).0);
     }

@@ -7,6 +7,9 @@ use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
+use super::Sum;
+use crate::json::budget::{memory_of, text_bytes};
+
 pub mod http;
 
 /// Requests to the cluster in one run.
@@ -144,6 +147,26 @@ pub struct Exchange {
     pub request: Request,
     /// The response.
     pub response: Response,
+}
+
+impl Exchange {
+    /// About the bytes that it takes in memory.
+    #[must_use]
+    pub fn memory(&self) -> usize {
+        let of_http = |headers: &[(String, String)], body: &[u8]| {
+            body.len() + headers.iter().map(|(name, value)| text_bytes(name) + text_bytes(value)).sum::<usize>()
+        };
+        let request = match &self.request {
+            Request::Http(it) => it.url.len() + of_http(&it.headers, &it.body),
+            other => Sum::of(other).bytes,
+        };
+        let response = match &self.response {
+            Response::Objects(all) | Response::Values(all) => all.iter().map(memory_of).sum(),
+            Response::Http(it) => of_http(&it.headers, &it.body),
+            other => Sum::of(other).bytes,
+        };
+        size_of::<Self>() + request + response
+    }
 }
 
 impl Request {

@@ -78,8 +78,7 @@ pub(super) async fn command(
         instance = instance.within(planned.scope);
     }
     if let Some(folder) = &args.data_dir {
-        Arc::make_mut(&mut services).runs =
-            RunLog::open(folder).map_err(|error| Report::of(Code::DataDirUnusable.as_str(), &error))?;
+        Arc::make_mut(&mut services).runs = RunLog::open(folder).map_err(|error| error.report())?;
     }
     let handle = reconciler::start(Arc::clone(&services), instance);
     handle.send(Event::Input(Box::new(application))).await;
