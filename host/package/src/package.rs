@@ -84,15 +84,25 @@ impl Problem {
             line: None,
             column: None,
             path: dotted(pointer),
-            message: message.into(),
+            message: shortened(message.into()),
             hint: None,
         }
     }
 
     /// The same with a hint.
     pub(crate) fn hint(mut self, hint: impl Into<String>) -> Self {
-        self.hint = Some(hint.into());
+        self.hint = Some(shortened(hint.into()));
         self
+    }
+}
+
+/// The longest message or hint of a problem. Both can quote the package.
+const PROBLEM_TEXT_BYTES: usize = 4096;
+
+fn shortened(text: String) -> String {
+    match text.floor_char_boundary(PROBLEM_TEXT_BYTES) {
+        end if end == text.len() => text,
+        end => format!("{}…", &text[..end]),
     }
 }
 

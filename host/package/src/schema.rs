@@ -282,7 +282,7 @@ impl Schema {
             ValidationErrorKind::AdditionalProperties { unexpected } => {
                 let known = self.known(pointer);
                 let known: Vec<&str> = known.iter().map(String::as_str).collect();
-                for key in unexpected {
+                for key in unexpected.iter().take(PROBLEMS_MAX.saturating_sub(problems.len())) {
                     let message = format!("the key '{key}' is not known to {}", self.0.file);
                     let problem = Problem::new(Code::UnknownKey.as_str(), subject, &join(pointer, key), message);
                     problems.push(match nearest(key, &known) {

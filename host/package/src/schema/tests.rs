@@ -270,6 +270,17 @@ properties:
 }
 
 #[test]
+fn a_problem_quotes_only_the_beginning_of_a_long_text() {
+    let names = (0..200).map(|index| (format!("{index}{}", "é".repeat(500)), json!({"type": "string"})));
+    let schema = schema(&json!({"properties": Map::from_iter(names)}).to_string());
+    let problems = schema.validate("values", &json!({"k".repeat(100_000): 1}), None).unwrap_err();
+    let [Problem { message, hint: Some(hint), .. }] = &problems[..] else { panic!("{}", problems.len()) };
+    for text in [message, hint] {
+        assert!(text.len() < 4100 && text.ends_with('…'), "{}", text.len());
+    }
+}
+
+#[test]
 fn problems_have_hints() {
     let schema =
         schema("properties: {replicas: {type: integer}, ingress: {type: object, properties: {host: {type: string}}}}");

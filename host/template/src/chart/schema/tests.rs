@@ -39,6 +39,19 @@ fn sorted(text: &str) -> Vec<&str> {
 }
 
 #[test]
+fn the_message_is_bounded_however_much_the_violations_quote() {
+    let long = "x".repeat(100_000);
+    let options = Vec::from_iter((0..5_000).map(|it| format!("option-{it}")));
+    let branches = Vec::from_iter((1..200).map(|it| json!({"minimum": it})));
+    for items in [json!({"const": long}), json!({"enum": options}), json!({"anyOf": branches})] {
+        let schema = json!({"properties": {"list": {"items": items}}});
+        let error = check(&schema.to_string(), &json!({"list": vec![0; 200]})).unwrap_err();
+        assert_eq!(error.kind, Kind::Schema);
+        assert!(error.helm().len() < 500_000, "{}", error.helm().len());
+    }
+}
+
+#[test]
 fn schemas_are_told_in_the_words_of_helm() {
     let rows: Vec<Json> = serde_json::from_str(RECORDED).unwrap();
     let mut problems = String::new();

@@ -4,6 +4,8 @@
 //! what failed below them. Ours gives a list in which each entry knows its way through the schema, so the tree is put
 //! together from the ways. Not told are the items that `contains` did not find.
 
+use std::borrow::Cow;
+use std::cell::Cell;
 use std::collections::{BTreeMap, HashMap};
 
 use jsonschema::{
@@ -12,9 +14,12 @@ use jsonschema::{
 };
 use serde_json::Value as Json;
 
+/// The longest text that is quoted from a schema or from the values, and the longest list of such texts.
+const QUOTED_BYTES: usize = 2048;
+
 /// Writes the violations as lines, each after a line break but the first. `show` tells whether values are quoted.
 pub(super) fn tell(schema: &Json, errors: &[ValidationError<'_>], show: bool, out: &mut String) {
-    let told = Teller { schema, show };
+    let told = Teller { schema, show, causes_left: Cell::new(super::VIOLATIONS_MAX) };
     let ways: Vec<Way<'_>> = errors.iter().map(Way::new).collect();
     let mut lines = Vec::new();
     let mut nodes = told.schema_at(&ways, 0, 0);
@@ -66,7 +71,8 @@ impl<'e> Way<'e> {
     }
 
     fn at(&self, depth: usize) -> String {
-        self.values.iter().take(depth).fold(String::new(), |path, part| path + "/" + part)
+        let path = self.values.iter().take(depth).fold(String::new(), |path, part| path + "/" + part);
+        shortened(&path).into_owned()
     }
 }
 
@@ -116,6 +122,8 @@ fn rank(keyword: &str) -> u8 {
 struct Teller<'s> {
     schema: &'s Json,
     show: bool,
+    /// How many more violations below `anyOf` and `oneOf` are told.
+    causes_left: Cell<usize>,
 }
 
 impl Teller<'_> {
@@ -146,7 +154,7 @@ impl Teller<'_> {
                 Violation::UnevaluatedProperties { unexpected } | Violation::UnevaluatedItems { unexpected }
                     if way.schema.len() == i + 1 =>
                 {
-                    for name in unexpected {
+                    for name in unexpected.iter().take(super::VIOLATIONS_MAX) {
                         let at = format!("{}/{}", way.at(depth), escape(name));
                         let node = Node::new(at, "false schema", Vec::new());
                         found.push(((rank(keyword), name.clone()), node));
@@ -233,9 +241,9 @@ impl Teller<'_> {
         rules
             .filter_map(|(name, wanted)| {
                 let wanted = wanted.as_array()?.iter().filter_map(Json::as_str);
-                let missing: Vec<String> = wanted.filter(|key| document.get(*key).is_none()).map(quote).collect();
+                let missing = listed(wanted.filter(|key| document.get(*key).is_none()).map(quote));
                 (!missing.is_empty()).then(|| {
-                    let text = format!("properties {} required, if {} exists", missing.join(", "), quote(name));
+                    let text = format!("properties {missing} required, if {} exists", quote(name));
                     Node::new(way.at(usize::MAX), text, Vec::new())
                 })
             })
@@ -269,7 +277,10 @@ impl Teller<'_> {
         let causes = match error.kind() {
             Violation::AnyOf { context } | Violation::OneOfNotValid { context } => {
                 // The way of a branch goes on with its number.
-                let branches = context.iter().map(|branch| branch.iter().map(Way::new).collect::<Vec<_>>());
+                let branches = context.iter().map_while(|branch| {
+                    self.causes_left.set(self.causes_left.get().checked_sub(branch.len())?);
+                    Some(branch.iter().map(Way::new).collect::<Vec<_>>())
+                });
                 let start = way.schema.len() + 1;
                 branches.filter_map(|branch| self.one(&branch, start, way.values.len())).collect()
             }
@@ -301,8 +312,7 @@ impl Teller<'_> {
                 format!("last {} additionalItem(s) not allowed", items().saturating_sub(*limit))
             }
             Violation::AdditionalProperties { unexpected } => {
-                let names: Vec<String> = unexpected.iter().map(|name| quote(name)).collect();
-                format!("additional properties {} not allowed", names.join(", "))
+                format!("additional properties {} not allowed", listed(unexpected.iter().map(|name| quote(name))))
             }
             Violation::AnyOf { .. } => "'anyOf' failed".into(),
             Violation::OneOfNotValid { .. } => "'oneOf' failed, none matched".into(),
@@ -323,10 +333,7 @@ impl Teller<'_> {
                     "'enum' failed".into()
                 }
                 Some([only]) => format!("value must be {}", display(only)),
-                Some(options) => {
-                    let options: Vec<String> = options.iter().map(display).collect();
-                    format!("value must be one of {}", options.join(", "))
-                }
+                Some(options) => format!("value must be one of {}", listed(options.iter().map(display))),
                 None => "'enum' failed".into(),
             },
             Violation::Contains => match way.schema.last().map(String::as_str) {
@@ -404,8 +411,27 @@ fn escape(name: &str) -> String {
     name.replace('~', "~0").replace('/', "~1")
 }
 
+fn shortened(text: &str) -> Cow<'_, str> {
+    match text.floor_char_boundary(QUOTED_BYTES) {
+        end if end == text.len() => Cow::Borrowed(text),
+        end => Cow::Owned(format!("{}…", &text[..end])),
+    }
+}
+
+fn listed(items: impl Iterator<Item = String>) -> String {
+    let mut list = String::new();
+    for item in items {
+        if list.len() > QUOTED_BYTES {
+            return list + ", …";
+        }
+        list += if list.is_empty() { "" } else { ", " };
+        list += &item;
+    }
+    list
+}
+
 fn quote(text: &str) -> String {
-    let quoted = crate::gofmt::quote(text);
+    let quoted = crate::gofmt::quote(&shortened(text));
     let inner = quoted.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(&quoted);
     format!("'{}'", inner.replace("\\\"", "\"").replace('\'', "\\'"))
 }
