@@ -1,6 +1,6 @@
 //! Hooks that run for one object at a time. Each has at most one such step in its queue, and that is never retried there.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use barbless_api::crd::{ChangeKind, ChangePhase, ChangeStatus, ControllerFinalizer};
 
@@ -243,11 +243,13 @@ impl Controllers {
         now: Time,
     ) {
         self.follow_admission(hooks, situation);
-        for (hook, controller) in hooks.iter().filter_map(|it| Some((it, it.controller()?))) {
+        let steps = queues.entries().filter(|it| is_step(&it.task.trigger));
+        let steps = HashMap::<_, _>::from_iter(steps.map(|it| (it.task.hook.as_str(), it.running)));
+        let controllers = hooks.iter().filter_map(|it| Some((it, it.controller()?, steps.get(&*it.name).copied())));
+        for (hook, controller, queued) in Vec::from_iter(controllers) {
             let may_run = self.may_run(&hook.name, situation);
             let mut objects = self.running.get_mut(&hook.name).map(|it| &mut it.objects);
             let is_own = |task: &HookTask| task.hook == hook.name && is_step(&task.trigger);
-            let queued = queues.entries().find(|it| is_own(&it.task)).map(|it| it.running);
             match queued {
                 Some(Some(_)) => continue,
                 Some(None) => {
