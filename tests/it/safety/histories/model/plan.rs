@@ -140,7 +140,9 @@ impl Prediction {
             return Err("the plan noted an approval that the operator did not wait for".to_owned());
         }
         let applies = plan.action != "none";
-        if stalled.is_some() && !(applies && self.version == BROKEN_VERSION) {
+        let is_withheld =
+            !applies && stalled == Some("InMaintenance") && self.start.application["spec"]["maintenance"].is_string();
+        if stalled.is_some() && !is_withheld && !(applies && self.version == BROKEN_VERSION) {
             return Err(format!("the plan had no problem, but the operator is {}", after.describe()));
         }
         let [from, to] = [&self.start, after].map(Snapshot::last_revision);
