@@ -258,7 +258,8 @@ pub fn admit_purge(
     let skipped = |reason: &str, why: &dyn std::fmt::Display| {
         Failure::new(reason, format!("orphan resources are not deleted: {why}"))
     };
-    let kinds = barbless_package::values::orphan_kinds(values).map_err(|problem| skipped(&problem.reason, &problem))?;
+    let mut kinds =
+        barbless_package::values::orphan_kinds(values).map_err(|problem| skipped(&problem.reason, &problem))?;
     if kinds.is_empty() {
         return Ok(None);
     }
@@ -267,11 +268,15 @@ pub fn admit_purge(
     if !are_settings_valid && (wanted.is_null() || wanted.get("orphanResources").is_some()) {
         return Err(skipped(Code::SettingsInvalid.as_str(), &"the settings are invalid or missing"));
     }
+    // So may the last accepted settings.
+    if let Some(listed) = wanted.get("orphanResources") {
+        kinds.retain(|orphan| listed.as_array().into_iter().flatten().any(|it| it["kind"] == *orphan.kind));
+    }
     let kinds = kinds.into_iter().map(|orphan| match orphan.group {
         Some(group) => (orphan.kind, format!("{group}/{}", orphan.version)),
         None => (orphan.kind, orphan.version),
     });
-    Ok(Some(AdmittedPurge(kinds.collect())))
+    Ok(Some(AdmittedPurge(kinds.collect())).filter(|it| !it.0.is_empty()))
 }
 
 /// The permission to add the annotations against pruning to the existing objects of an application.

@@ -441,13 +441,27 @@ async fn the_removal_of_a_module_deletes_no_pvc_without_approval() {
 
 #[tokio::test]
 async fn defaults_do_not_purge_the_orphans_that_invalid_settings_spare() {
+    let (env, _operator) = restarted_with_invalid_settings_that_spare_orphans().await;
+    env.delete("web").await;
+    assert!(!env.list("ConfigMap", "witness").await.is_empty());
+    assert!(env.config_map("d8a-web-orphan").await.is_object());
+}
+
+#[tokio::test]
+async fn neither_do_the_accepted_settings() {
+    let (env, _operator) = restarted_with_invalid_settings_that_spare_orphans().await;
+    env.stalled("web", "SettingsInvalid").await;
+    env.delete("web").await;
+    assert!(env.config_map("d8a-web-orphan").await.is_object());
+}
+
+async fn restarted_with_invalid_settings_that_spare_orphans() -> (OperatorEnv, crate::support::TestOperator) {
     let schema = "{type: object, properties: {word: {type: string}, orphanResources: {type: array, items: {type: object, additionalProperties: true}}}}";
     let (env, operator) = installed(&witnessed("web", "1.0.0", "").with("openapi/settings.yaml", schema), &[]).await;
     operator.stop().await;
     env.change("web", json!({"settings": {"word": 1, "orphanResources": []}})).await;
-    let _operator = env.operator(&[]).await;
-    env.delete("web").await;
-    assert!(!env.list("ConfigMap", "witness").await.is_empty());
+    let operator = env.operator(&[]).await;
+    (env, operator)
 }
 
 #[tokio::test]
