@@ -3,7 +3,7 @@
 use axum::extract::Request;
 use axum::http::{Method, StatusCode};
 use axum::middleware::{Next, from_fn};
-use axum::response::IntoResponse as _;
+use axum::response::{IntoResponse as _, Response};
 use barbless_package::package::PackageSource;
 use serde_json::{Value, json};
 
@@ -100,6 +100,46 @@ async fn generated_values_live_as_long_as_a_kept_claim() {
 #[tokio::test(flavor = "multi_thread")]
 async fn generated_values_outlive_a_claim_whose_volume_is_retained() {
     let env = OperatorEnv::new().await;
+    let _operator = env.operator(&[]).await;
+    let volume = reinstall_on_retained_volume(&env).await;
+
+    delete_with_claim(&env).await;
+    env.request("DELETE", &format!("/api/v1/persistentvolumes/{volume}"), &json!({})).await.unwrap();
+    eventually("the saved values to go with the volume", async || {
+        let saved = env.object("v1", "Secret", "sh.helm.release.v1.web.suspended").await;
+        if saved.is_null() { Ok(()) } else { Err(saved["metadata"].to_string()) }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn generated_values_outlive_a_claim_whose_volume_may_not_be_read() {
+    let env = OperatorEnv::new().await;
+    let forbid = |request: Request, next: Next| async move {
+        if request.uri().path().contains("/persistentvolumes/") { forbidden() } else { next.run(request).await }
+    };
+    let router = env.api.seen_by_the_program(env.api.router().layer(from_fn(forbid)));
+    let _operator = env.operator_on(router, &[]).await;
+    reinstall_on_retained_volume(&env).await;
+}
+
+fn forbidden() -> Response {
+    let status = json!({"kind": "Status", "status": "Failure", "reason": "Forbidden", "code": 403});
+    (StatusCode::FORBIDDEN, axum::Json(status)).into_response()
+}
+
+async fn delete_with_claim(env: &OperatorEnv) {
+    env.delete("web").await;
+    env.send("DELETE", "api/v1", "persistentvolumeclaims/data", &json!({})).await.unwrap();
+    eventually("the PVC to go", async || {
+        let claim = env.object("v1", "PersistentVolumeClaim", "data").await;
+        if claim.is_null() { Ok(()) } else { Err(claim["metadata"].to_string()) }
+    })
+    .await;
+}
+
+/// Checks that the password stays, and returns the name of the volume.
+async fn reinstall_on_retained_volume(env: &OperatorEnv) -> String {
     let name = format!("{}-data", env.api.namespace());
     let spec = json!({
         "capacity": {"storage": "1Mi"}, "accessModes": ["ReadWriteOnce"], "storageClassName": "by-hand",
@@ -113,29 +153,12 @@ async fn generated_values_outlive_a_claim_whose_volume_is_retained() {
          spec: {{accessModes: [ReadWriteOnce], resources: {{requests: {{storage: 1Mi}}}}, storageClassName: by-hand, volumeName: {name}}}\n"
     );
     env.publish(&stateful("").with("templates/claim.yaml", &claim));
-    let _operator = env.operator(&[]).await;
-    install(&env).await;
-    let password = data(&env).await.1;
-    let delete_with_claim = async || {
-        env.delete("web").await;
-        env.send("DELETE", "api/v1", "persistentvolumeclaims/data", &json!({})).await.unwrap();
-        eventually("the PVC to go", async || {
-            let claim = env.object("v1", "PersistentVolumeClaim", "data").await;
-            if claim.is_null() { Ok(()) } else { Err(claim["metadata"].to_string()) }
-        })
-        .await;
-    };
-    delete_with_claim().await;
-    install(&env).await;
-    assert_eq!(data(&env).await.1, password);
-
-    delete_with_claim().await;
-    env.request("DELETE", &format!("/api/v1/persistentvolumes/{name}"), &json!({})).await.unwrap();
-    eventually("the saved values to go with the volume", async || {
-        let saved = env.object("v1", "Secret", "sh.helm.release.v1.web.suspended").await;
-        if saved.is_null() { Ok(()) } else { Err(saved["metadata"].to_string()) }
-    })
-    .await;
+    install(env).await;
+    let password = data(env).await.1;
+    delete_with_claim(env).await;
+    install(env).await;
+    assert_eq!(data(env).await.1, password);
+    name
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -245,8 +268,7 @@ async fn without_a_marker_a_deletion_finishes_and_keeps_the_data() {
         let forbid = move |request: Request, next: Next| async move {
             let is_marker = request.uri().path().contains("/controllerrevisions/");
             if is_marker && (forbids_reads || request.method() != Method::GET) {
-                let status = json!({"kind": "Status", "status": "Failure", "reason": "Forbidden", "code": 403});
-                return (StatusCode::FORBIDDEN, axum::Json(status)).into_response();
+                return forbidden();
             }
             next.run(request).await
         };

@@ -70,6 +70,14 @@ impl SuspendedRelease {
     }
 }
 
+/// What becomes of the PersistentVolume of a PVC when that is deleted.
+enum VolumeFate {
+    EndsWithClaim,
+    Retained(Value),
+    /// It may not be read, so it may stay.
+    Unknown,
+}
+
 fn may_leave_claims(manifest: &Value) -> bool {
     manifest["kind"] == CLAIM || ObjectRef::of(manifest).is_ok_and(|it| data_loss::may_own_claims(&it.gvk))
 }
@@ -92,7 +100,8 @@ pub(super) fn saved_by_other<'a>(application: &'a ApplicationId, secret: &'a Val
 impl Cluster {
     /// Saves the state of a release that is about to be uninstalled. Its PVCs own the Secret, and so does its Application
     /// unless that is being deleted, so the Secret is garbage collected with the last of them. Without either, nothing is
-    /// saved. The Secret of a module has no owner: a Module also goes when its folder is missing by mistake.
+    /// saved. The Secret has no owner if a volume may stay that cannot be one. Neither has that of a module: a Module also
+    /// goes when its folder is missing by mistake.
     /// Returns whether anything was saved.
     ///
     /// # Errors
@@ -128,8 +137,14 @@ impl Cluster {
                     });
                     for claim in Vec::from_iter(own.take(CLAIM_OWNERS_MAX)) {
                         owners.push(owner_reference(claim, &json!("v1"), &json!(CLAIM)));
-                        let volume = Box::pin(self.retained_volume(claim)).await?;
-                        owners.extend(volume.map(|it| owner_reference(&it, &json!("v1"), &json!(VOLUME))));
+                        let is_kept = ObjectRef::of(claim).is_ok_and(|claim| kept.volumes().any(|it| *it == claim));
+                        match Box::pin(self.volume_fate(claim)).await? {
+                            VolumeFate::Retained(it) => owners.push(owner_reference(&it, &json!("v1"), &json!(VOLUME))),
+                            VolumeFate::Unknown if is_kept && live.is_none() => {
+                                return self.write_release_state(application, release, &[]).await.map(|()| true);
+                            }
+                            VolumeFate::Unknown | VolumeFate::EndsWithClaim => {}
+                        }
                     }
                 }
                 // Any PVC may stay, so the Secret does too.
@@ -152,8 +167,7 @@ impl Cluster {
         self.host.as_deref().unwrap_or(self).get(&target).await
     }
 
-    /// The PersistentVolume of a PVC, if it outlives that and may be read.
-    async fn retained_volume(&self, claim: &Value) -> Result<Option<Value>, Error> {
+    async fn volume_fate(&self, claim: &Value) -> Result<VolumeFate, Error> {
         let read = async {
             let Ok(target) = ObjectRef::of(claim) else { return Ok(None) };
             let claim = self.get(&target).await?.unwrap_or_default();
@@ -163,8 +177,10 @@ impl Cluster {
             }
         };
         match read.await {
-            Err(error) if error.code() == Some(403) => Ok(None),
-            volume => Ok(volume?.filter(|it| it["spec"]["persistentVolumeReclaimPolicy"] == "Retain")),
+            Ok(Some(it)) if it["spec"]["persistentVolumeReclaimPolicy"] == "Retain" => Ok(VolumeFate::Retained(it)),
+            Ok(_) => Ok(VolumeFate::EndsWithClaim),
+            Err(error) if error.code() == Some(403) => Ok(VolumeFate::Unknown),
+            Err(error) => Err(error),
         }
     }
 
