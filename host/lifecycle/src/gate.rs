@@ -258,8 +258,7 @@ pub fn admit_purge(
     let skipped = |reason: &str, why: &dyn std::fmt::Display| {
         Failure::new(reason, format!("orphan resources are not deleted: {why}"))
     };
-    let mut kinds =
-        barbless_package::values::orphan_kinds(values).map_err(|problem| skipped(&problem.reason, &problem))?;
+    let kinds = barbless_package::values::orphan_kinds(values).map_err(|problem| skipped(&problem.reason, &problem))?;
     if kinds.is_empty() {
         return Ok(None);
     }
@@ -270,13 +269,17 @@ pub fn admit_purge(
     }
     // So may the last accepted settings.
     if let Some(listed) = wanted.get("orphanResources") {
-        kinds.retain(|orphan| listed.as_array().into_iter().flatten().any(|it| it["kind"] == *orphan.kind));
+        let is_listed = |kind: &str| listed.as_array().into_iter().flatten().any(|it| it["kind"] == kind);
+        if let Some(spared) = kinds.iter().find(|it| !is_listed(&it.kind)) {
+            let why = format!("orphanResources in the settings does not list {}", spared.kind);
+            return Err(skipped(Code::SettingsInvalid.as_str(), &why));
+        }
     }
     let kinds = kinds.into_iter().map(|orphan| match orphan.group {
         Some(group) => (orphan.kind, format!("{group}/{}", orphan.version)),
         None => (orphan.kind, orphan.version),
     });
-    Ok(Some(AdmittedPurge(kinds.collect())).filter(|it| !it.0.is_empty()))
+    Ok(Some(AdmittedPurge(kinds.collect())))
 }
 
 /// The permission to add the annotations against pruning to the existing objects of an application.

@@ -160,3 +160,23 @@ fn orphans_are_purged_only_by_an_explicit_removal_with_a_trusted_list() {
     assert_eq!(kinds(false, true), Ok(None));
     assert_eq!(kinds(true, false), Err("SettingsInvalid".to_owned()));
 }
+
+#[test]
+fn accepted_settings_purge_nothing_if_those_of_the_spec_spare_a_kind() {
+    let jobs = json!([{"kind": "Job", "version": "batch/v1"}]);
+    let values = json!({"orphanResources": jobs});
+    for (settings, is_purged) in [
+        (json!({}), true),
+        (json!({"orphanResources": jobs}), true),
+        (json!({"orphanResources": []}), false),
+        (json!({"orphanResources": null}), false),
+        (json!({"orphanResources": "Job"}), false),
+        (json!({"orphanResources": [{"kind": "Secret", "version": "v1"}]}), false),
+    ] {
+        let input = barbless_release::application::ApplicationInput::of_version("1.0.0", settings.clone());
+        let undertaking = barbless_release::application::Undertaking::Deletion;
+        let intent = Intent { input: input.into(), undertaking, ..Intent::default() };
+        let admitted = admit_purge(&intent, &values, true).map(|it| it.is_some()).map_err(|it| it.reason);
+        assert_eq!(admitted, if is_purged { Ok(true) } else { Err("SettingsInvalid".to_owned()) }, "{settings}");
+    }
+}
