@@ -14,7 +14,7 @@ use crate::redaction::sources::nested;
 pub fn operation(operation: &Operation) -> Value {
     let mut document = Map::new();
     document.insert("operation".to_owned(), json!(operation.verb()));
-    if object_of(operation).is_none() {
+    if operation.action.object().is_none() {
         document.insert("target".to_owned(), target(&operation.target));
     }
     if let Some(subresource) = operation.subresource {
@@ -54,19 +54,6 @@ fn target(target: &ObjectRef) -> Value {
         document["namespace"] = json!(target.namespace);
     }
     document
-}
-
-/// The object that an operation writes, if it writes a whole one.
-pub fn object_of(operation: &Operation) -> Option<&Value> {
-    match &operation.action {
-        Action::Create { object }
-        | Action::CreateIfNotExists { object }
-        | Action::CreateOrUpdate { object }
-        | Action::Update { object }
-        | Action::ApplyWith { object, .. }
-        | Action::Apply { object } => Some(object),
-        Action::MergePatch { .. } | Action::JsonPatch { .. } | Action::JqPatch { .. } | Action::Delete { .. } => None,
-    }
 }
 
 /// Two versions of a document of [`operation`], ready to be shown.
@@ -155,7 +142,7 @@ pub fn secrets<'a>(
     }
     let mut objects = Vec::new();
     for operation in operations {
-        match object_of(operation) {
+        match operation.action.object() {
             Some(object) => objects.push(Cow::Borrowed(object)),
             None if operation.target.gvk.kind == "Secret" => {
                 let patch = match &operation.action {

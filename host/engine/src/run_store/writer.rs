@@ -144,7 +144,8 @@ impl DataFile {
 fn write_all(mut file: DataFile, inbox: &Receiver<Job>) {
     let mut due = Instant::now();
     while let Ok(first) = inbox.recv() {
-        let (mut first, mut committed) = (Some(first), None);
+        let mut first = Some(first);
+        let mut committed = None;
         let mut batch = Batch { due, late_jobs_left: BATCH };
         // After a quiet time, the first record is committed at once.
         file.write(std::iter::from_fn(|| {

@@ -56,6 +56,15 @@ impl Action {
         }
     }
 
+    /// The whole object or the merge patch that it writes. `None` if it is a deletion, or depends on the live object.
+    #[must_use]
+    pub fn written_fields(&self) -> Option<&Value> {
+        match self {
+            Self::MergePatch { patch } => Some(patch),
+            _ => self.object(),
+        }
+    }
+
     /// The `resourceVersion` that the live object must have.
     #[must_use]
     pub fn required_version(&self) -> Option<&str> {

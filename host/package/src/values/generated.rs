@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::{Patch, Patches, Values, digest};
 use crate::attachment::{self, Content, Resolved};
 use crate::hook::{Stage, Trigger};
-use crate::patch_collector::{Action, Operation};
+use crate::patch_collector::Operation;
 use crate::run::ValuesChange;
 
 mod displacement;
@@ -89,21 +89,6 @@ impl Provenance {
             false
         });
         self.generated.extend(replacement.map(|it| (pointer.to_owned(), it)));
-    }
-}
-
-/// The object or the merge patch that an action writes. `None` if it is a deletion, or depends on the live object.
-#[must_use]
-pub fn written_object(action: &Action) -> Option<&Value> {
-    match action {
-        Action::Create { object }
-        | Action::CreateIfNotExists { object }
-        | Action::CreateOrUpdate { object }
-        | Action::Update { object }
-        | Action::ApplyWith { object, .. }
-        | Action::Apply { object }
-        | Action::MergePatch { patch: object } => Some(object),
-        Action::JsonPatch { .. } | Action::JqPatch { .. } | Action::Delete { .. } => None,
     }
 }
 
@@ -198,7 +183,7 @@ impl Patches {
     /// Marks the changes whose values these operations write to a Secret.
     pub(super) fn mark_written(&mut self, operations: &[Operation]) {
         let on_secrets = operations.iter().filter(|it| it.target.gvk.is_core("Secret"));
-        self.mark_contained_in(on_secrets.filter_map(|it| written_object(&it.action)));
+        self.mark_contained_in(on_secrets.filter_map(|it| it.action.written_fields()));
     }
 
     fn mark_contained_in<'a>(&mut self, secrets: impl Iterator<Item = &'a Value>) {

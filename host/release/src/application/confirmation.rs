@@ -81,8 +81,8 @@ impl Confirmation {
         let request = ConfirmedRequest::of(input);
         let earlier = input.requests.confirmation.as_ref().filter(|_| request.rollback_to.is_some());
         let overwritten = earlier.and_then(Self::of_other_change).map(|it| {
-            let (request, scope) = (it.request.clone(), PlanScope::clone(&it.scope));
-            Box::new(Annotation { request, scope, time: String::new(), overwritten: None })
+            let scope = PlanScope::clone(&it.scope);
+            Box::new(Annotation { request: it.request.clone(), scope, time: String::new(), overwritten: None })
         });
         let annotation = Annotation { request, scope, time: now.to_string(), overwritten };
         serde_json::to_string(&annotation).ok().filter(|it| it.len() <= CONFIRMATION_BYTES)

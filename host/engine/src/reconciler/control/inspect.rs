@@ -33,7 +33,6 @@ use crate::reconciler::release::planning::planned;
 use crate::redaction::revisions::{RevisionMask, reads_objects};
 use crate::redaction::secrets::Secrets;
 use crate::redaction::sources::SecretSources;
-use crate::run_store::shown;
 
 /// The queue system of modules.
 pub const ADDON_OPERATOR: &str = "addon-operator";
@@ -111,7 +110,7 @@ impl Inspection {
     pub fn secrets(&self) -> Secrets {
         let runs = self.parts.env.services.runs.of(&self.app.id().to_string());
         let written =
-            runs.iter().flat_map(|run| &run.operations).filter_map(|(operation, _)| shown::object_of(operation));
+            runs.iter().flat_map(|run| &run.operations).filter_map(|(operation, _)| operation.action.object());
         let mut objects: Vec<&Value> =
             self.plan.iter().flat_map(|plan| objects_of(plan)).map(|it| it.1).chain(written).collect();
         let mut filtered = Vec::new();

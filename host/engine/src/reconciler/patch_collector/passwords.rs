@@ -7,12 +7,11 @@ use barbless_cluster::HookWriter;
 use barbless_lifecycle::event::Failure;
 use barbless_package::identity::ObjectRef;
 use barbless_package::patch_collector::{Action, Operation};
-use barbless_package::values::generated::written_object;
 use barbless_release::release::lost_values::may_have_left_data;
 
 use crate::reconciler::environment::{Environment, cluster_failure};
 use crate::reconciler::gate::volumes::has_volumes;
-use crate::reconciler::hook_run::Output;
+use crate::reconciler::hook_run::{HookRunner, Output};
 use crate::reconciler::package::jq::JqPatches;
 
 /// The keys of Secrets, as [`barbless_lifecycle::gate::DataAtRisk::narrowed`] has them.
@@ -24,7 +23,7 @@ pub(super) async fn displaced(
     writer: &HookWriter,
     operations: &[Operation],
 ) -> Result<DisplacedPasswords, Failure> {
-    let (env, packages) = (&output.callee.runner.env, &output.callee.runner.packages);
+    let HookRunner { env, packages, .. } = output.callee.runner;
     let can_replace = |it: &&Operation| {
         it.target.gvk.is_core("Secret")
             && !matches!(it.action, Action::CreateIfNotExists { .. } | Action::Delete { .. })
@@ -35,7 +34,7 @@ pub(super) async fn displaced(
 
     let mut keys: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for operation in writes {
-        let written = match written_object(&operation.action) {
+        let written = match operation.action.written_fields() {
             Some(object) => Some(Cow::Borrowed(object)),
             None => writer.result_of(operation, &JqPatches::new(packages)).await.map(Cow::Owned),
         };

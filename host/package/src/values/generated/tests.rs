@@ -4,6 +4,7 @@ use super::*;
 use crate::attachment::{Attachment, InlineHook};
 use crate::identity::ObjectRef;
 use crate::package::{Package, PackageSource};
+use crate::patch_collector::Action;
 use crate::run::{RunEnd, RunOutcome, Usage, ValuesChange};
 
 const FIRST: &str = "first-password";

@@ -26,7 +26,6 @@ use crate::review::{
     Change, Document, FieldPart, HookLater, HookPart, ObjectPart, OperationPart, ProblemPart, Revision, Summary,
     resizes, steps,
 };
-use crate::run_store::shown::object_of;
 
 const MODIFIED: &str = "it was modified in the cluster; nothing is applied while the manifests stay the same";
 const ROLLED_BACK: &str = "it was rolled back";
@@ -67,7 +66,7 @@ impl Writer {
         for run in dry_run.runs.iter().chain(&dry_run.if_failed) {
             documents.extend([&*run.before, &*run.after]);
             for (operation, fate) in &run.operations {
-                objects.extend(object_of(operation));
+                objects.extend(operation.action.object());
                 if let PredictedResult::Foreseen(foreseen) = fate {
                     objects.extend([&foreseen.before, &foreseen.after].into_iter().flatten());
                 }
