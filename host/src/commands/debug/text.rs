@@ -168,14 +168,7 @@ pub(crate) fn rollback_plan(plan: &RollbackPlan, is_dry_run: bool) -> String {
     if let Some(review) = &plan.review {
         return crate::commands::plan::text::print_for(&review.to_review(), is_dry_run) + &approval;
     }
-    // It would be refused.
-    let mut text = format!("A rollback from revision {} to revision {} ", plan.from, plan.revision);
-    text += match plan.problem {
-        Some(_) => "would not be applied.\n",
-        None if plan.changes.is_empty() => "would change no object.\n",
-        None => "would change these objects.\n",
-    };
-    text + &approval + &changes(plan.changes.iter())
+    format!("A rollback from revision {} to revision {} would not be applied.\n", plan.from, plan.revision)
 }
 
 fn changes<'a>(changes: impl Iterator<Item = &'a ObjectChange>) -> String {

@@ -146,9 +146,8 @@ pub(crate) struct ReviewedRollback {
     revision: u32,
     /// The last revision of the plan.
     from: u32,
-    /// Absent if the rollback had no plan to show.
-    #[serde(flatten, deserialize_with = "with_changes::optional")]
-    scope: Option<PlanScope>,
+    #[serde(flatten, with = "with_changes")]
+    scope: PlanScope,
 }
 
 /// Requests a rollback, unless a new plan of it is not covered by the one that was shown.
@@ -160,12 +159,12 @@ pub(crate) async fn request_reviewed(
     let live = session.application(scope).await?;
     let history = history(session, scope).await?;
     let revision = choose(&history, Some(reviewed.revision))?;
-    check_covered(session, scope, revision, false, reviewed.scope.as_ref()).await?;
+    check_covered(session, scope, revision, false, Some(&reviewed.scope)).await?;
     if history.last().is_none_or(|last| last.revision != reviewed.from) {
         return Err(Report::new(Code::RequestChanged.as_str(), "the release has changed since the plan was made")
             .hint("review the plan again"));
     }
-    Box::pin(request(session, scope, &live, revision, reviewed.scope.as_ref(), false)).await?;
+    Box::pin(request(session, scope, &live, revision, Some(&reviewed.scope), false)).await?;
     let name = status::identity(&live)?.name().to_owned();
     Ok(RollbackResult { namespace: scope.namespace().map(str::to_owned), name, revision, done: false })
 }
