@@ -140,8 +140,14 @@ impl Prediction {
             return Err("the plan noted an approval that the operator did not wait for".to_owned());
         }
         let applies = plan.action != "none";
-        let is_withheld =
-            !applies && stalled == Some("InMaintenance") && self.start.application["spec"]["maintenance"].is_string();
+        let is_left_alone = !applies && self.start.application["spec"]["maintenance"].is_string();
+        let is_withheld = is_left_alone && stalled == Some("InMaintenance");
+        let version_of =
+            |it: &Value| package::version_number(&it["metadata"]["annotations"][package::VERSION_ANNOTATION]);
+        let installed = after.objects.get("config").and_then(version_of);
+        if is_left_alone && after.stalled().is_none() && installed.is_some_and(|it| it != self.version) {
+            return Err(format!("the version is withheld, but the operator is {}", after.describe()));
+        }
         if stalled.is_some() && !is_withheld && !(applies && self.version == BROKEN_VERSION) {
             return Err(format!("the plan had no problem, but the operator is {}", after.describe()));
         }

@@ -4,10 +4,10 @@ use barbless_release::release::hook_policy::HelmHookMode;
 
 use super::super::runner::{Log, in_parallel};
 use super::package::{self, Flavor};
-use super::steps::{Accident, Action, Complication, Interference, Noise, Rotation, Script};
+use super::steps::{Accident, Action, Complication, Interference, Noise, Remains, Rotation, Script};
 use super::{play, play_or_panic};
 
-const ACCIDENTS: [(Accident, &[&str]); 29] = [
+const ACCIDENTS: [(Accident, &[&str]); 34] = [
     (Accident::DuringMigration(Interference::DeleteSecret), &["1 1 0"]),
     (Accident::DuringMigration(Interference::DeleteSecretAndChangeMore), &["1 1 0", "1 2 0"]),
     (Accident::DuringMigration(Interference::EditPassword), &["1 1 0"]),
@@ -37,10 +37,15 @@ const ACCIDENTS: [(Accident, &[&str]); 29] = [
     (Accident::DuringMigration(Interference::DeleteClaim), &["1 1 0"]),
     (Accident::ClaimOfSetIsDeleted, &["1 1 0"]),
     (Accident::SettingReplacesClaim, &["1 1 0"]),
+    (Accident::ChangeDropsRunningJob, &["1 1 0", "1 2 0"]),
+    (Accident::RefusedRollbackMeetsForcedUpgrade, &["1 1 0"]),
+    (Accident::Reinstallation(Remains::Claims), &["1 0 0", "1 1 0"]),
+    (Accident::Reinstallation(Remains::RetainedVolume), &["1 0 0", "1 1 0"]),
+    (Accident::RecordKeyIsLost, &["1 1 0"]),
 ];
 
 /// A hook changes a value during each.
-const WITH_HOOKS: [(Action, &[&str]); 10] = [
+const WITH_HOOKS: [(Action, &[&str]); 11] = [
     (Action::Accident(Accident::RollbackMeetsEditedPassword, 1), &["1 1 0", "1 0 0", "1 2 1"]),
     (Action::Accident(Accident::RollbackMeetsWaitingRotation(Rotation::Requested), 1), &["1 1 0", "1 0 0", "1 3 1"]),
     (Action::Accident(Accident::RollbackMeetsWaitingRotation(Rotation::Withdrawn), 1), &["1 1 0", "1 0 0", "1 3 1"]),
@@ -49,6 +54,7 @@ const WITH_HOOKS: [(Action, &[&str]); 10] = [
     (Action::Accident(Accident::MigrationCannotStart, 1), &["1 1 0", "1 1 1"]),
     (Action::Accident(Accident::UpgradeLacksHookValue, 1), &["2 2 1"]),
     (Action::Accident(Accident::OrphanIsSetInTime, 1), &["1 1 1"]),
+    (Action::Accident(Accident::HookMovesPassword, 1), &["1 1 0", "1 2 1"]),
     (Action::UninstallWith(Complication::LateOrphan), &["1 0 0"]),
     (Action::UninstallWith(Complication::FailedUpgrade), &["1 1 0", "1 0 0"]),
 ];
@@ -124,6 +130,19 @@ fn a_hook_value_during_a_rollback_or_a_deletion_loses_nothing() {
 #[ignore = "sweeps: interrupts each accident at several writes"]
 fn neither_does_it_if_the_operator_is_killed() {
     require_jobs_with_hooks(&[Noise::KillAtWrite(3), Noise::KillAtWrite(8)]);
+}
+
+#[test]
+fn an_uninstall_purges_only_the_orphans_that_the_spec_lists() {
+    let noises = [Noise::None, Noise::Restart, Noise::KillAtWrite(8)];
+    require_jobs_of([Complication::Orphan, Complication::SparedOrphan].into_iter().flat_map(|complication| {
+        noises.map(|noise| {
+            let life = [Action::Install(Default::default()), Action::UninstallWith(complication)];
+            let mut script = Script::of(Flavor::Chart, &life, noise);
+            script.steps[0].noise = Noise::None;
+            (script, &["4 1 0", "4 1 0"][..])
+        })
+    }));
 }
 
 #[test]

@@ -7,6 +7,8 @@ use super::super::package::version_name;
 
 /// The Pods of this version never become ready.
 pub(super) const BROKEN_VERSION: u8 = 3;
+/// The plain chart has a settings schema in this version.
+pub(super) const STRICT_VERSION: u8 = 4;
 /// With this setting, the Pods of no version become ready.
 pub(super) const BROKEN_WORD: u8 = 99;
 
@@ -18,6 +20,7 @@ pub(super) enum Flavor {
     /// The runs of a further watch have a valid operation, and one that is malformed, not granted, too large or on a foreign object.
     /// A last watch always answers "not yet". A controller with a finalizer keeps a ledger of orders.
     /// The value of a hook that differs in each version keeps an object. That hook and a delete hook fail on request.
+    /// On request, a hook writes a Secret with a password that it keeps at the path of a setting.
     WithHooks,
 }
 
@@ -37,6 +40,9 @@ pub(super) fn feature_hook(version: u8) -> String {
 const TEMPLATE: &str = r#"
 {{- $state := printf "%s %v %v" (substr 0 1 .Chart.Version) .Values.word ((.Values.internal).tenant | default "0") }}
 {{- $run := ternary "hang" "succeed" (or (eq .Chart.Version "3.0.0") (eq .Values.word "99")) }}
+{{- if and .Values.guarded (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "data") }}
+{{- if not (lookup "v1" "Secret" .Release.Namespace "login") }}{{ fail "the volume has no password" }}{{ end }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: config, labels: {app.kubernetes.io/instance: app}, annotations: {author: chart}}
@@ -48,6 +54,13 @@ kind: Secret
 metadata: {name: login}
 data:
   password: {{ with lookup "v1" "Secret" .Release.Namespace "login" }}{{ .data.password }}{{ else }}{{ randAlphaNum 16 | b64enc }}{{ end }}
+{{- end }}
+{{- if .Values.worker }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata: {name: worker, annotations: {devcluster.barbless.dev/run: hang}}
+spec: {template: {spec: {restartPolicy: Never, containers: [{name: main, image: work}]}}}
 {{- end }}
 {{- if (.Values.internal).feature }}
 ---
@@ -104,10 +117,19 @@ spec:
   versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
 ";
 
+const SETTINGS_SCHEMA: &str = "{type: object, additionalProperties: true, properties: {word: {type: string}}}";
+
 const HOOKS: &str = r#"
 import { hook } from "barbless";
 hook("tick", { schedule: [{ name: "often", crontab: "@every 1s" }] }, (ctx) => ctx.values.set("/internal/time", Date.now()));
 hook("mirror", { beforeHelm: 1 }, ({ values }) => values.set("/image", `mirror${values.get("/word")}/${values.get("/image")}`));
+hook("vault", { beforeHelm: 2 }, ({ values, patches }) => {
+  if (!values.get("/vault")) return;
+  const path = `/internal/${values.get("/vault")}Password`;
+  const password = values.get(path) ?? crypto.randomUUID();
+  values.set(path, password);
+  patches.apply({ apiVersion: "v1", kind: "Secret", metadata: { name: "vault" }, stringData: { password } });
+});
 hook("backup", { actions: [{ name: "backup" }] }, (ctx) => {
   const template = { spec: { restartPolicy: "Never", containers: [{ name: "main", image: "dump" }] } };
   ctx.runJob({ apiVersion: "batch/v1", kind: "Job", metadata: { name: "backup" }, spec: { template, suspend: true } });
@@ -154,7 +176,8 @@ hook("spoil", { kubernetes: [events] }, (ctx) => {
 
 pub(super) fn permissions() -> serde_json::Value {
     json!([
-        {"apiGroups": [""], "kinds": ["Secret", "ConfigMap"], "verbs": ["watch"]},
+        {"apiGroups": [""], "kinds": ["Secret", "ConfigMap", "PersistentVolumeClaim"], "verbs": ["watch"]},
+        {"apiGroups": [""], "kinds": ["Secret"], "verbs": ["apply"], "names": ["vault"]},
         {"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["patch"]},
         {"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["apply"], "names": ["receipt"]},
         {"apiGroups": ["batch"], "kinds": ["Job"], "verbs": ["create", "watch"]},
@@ -167,7 +190,8 @@ pub(super) fn permissions() -> serde_json::Value {
 pub(super) fn publish() -> tempfile::TempDir {
     let folder = tempfile::tempdir().unwrap();
     for flavor in [Flavor::Chart, Flavor::WithHooks] {
-        for version in 1..=BROKEN_VERSION {
+        let last = if flavor == Flavor::Chart { STRICT_VERSION } else { BROKEN_VERSION };
+        for version in 1..=last {
             let name = flavor.package_name();
             let chart = json!({"apiVersion": "v2", "name": name, "version": version_name(version)});
             let mut source = PackageSource::new()
@@ -179,6 +203,9 @@ pub(super) fn publish() -> tempfile::TempDir {
                 let hooks = HOOKS.replace("FEATURE", &feature_hook(version));
                 source = source.with("package.yaml", &manifest.to_string()).with("hooks/values.js", &hooks);
                 source = source.with("crds/basket.yaml", CRD);
+            }
+            if version == STRICT_VERSION {
+                source = source.with("openapi/settings.yaml", SETTINGS_SCHEMA);
             }
             for (path, bytes) in source.iter() {
                 let path = folder.path().join(name).join(name).join(version_name(version)).join(path);

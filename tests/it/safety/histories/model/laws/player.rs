@@ -28,6 +28,7 @@ use crate::support::condition;
 mod accidents;
 mod deletions;
 mod migrations;
+mod passwords;
 mod rollbacks;
 mod volumes;
 
@@ -408,6 +409,19 @@ impl<'a> Player<'a> {
         self.log.coverage.extend((self.outcome.expected != spec).then_some("automatic rollback"));
         let settings = json!({"word": spec.word.to_string()});
         self.patch(json!({"spec": {"packageVersion": version_name(spec.version), "settings": settings}})).await;
+    }
+
+    /// Changes the word together with other settings. The result must need no automatic rollback.
+    async fn change_with(&mut self, word: u8, mut settings: Value) {
+        self.spec.word = word;
+        self.outcome.expected = self.spec;
+        settings["word"] = word.to_string().into();
+        self.patch(json!({"spec": {"settings": settings}})).await;
+    }
+
+    async fn restart_operator(&mut self) {
+        self.operator.stop().await;
+        self.operator.start(&self.cluster).await;
     }
 
     async fn change_tenant(&mut self, tenant: u8) {

@@ -70,6 +70,10 @@ pub(super) enum Complication {
     LateOrphan,
     /// It follows settings whose migration has failed, and needs the defaults for Helm hooks.
     FailedUpgrade,
+    /// The settings list the kind of an orphan. It needs a plain chart.
+    Orphan,
+    /// So did the last valid ones. The operator starts with invalid settings that do not.
+    SparedOrphan,
 }
 
 /// What becomes of the request for a rotation before a rollback.
@@ -121,6 +125,23 @@ pub(super) enum Accident {
     UpgradeLacksHookValue,
     /// It needs hooks too.
     OrphanIsSetInTime,
+    /// It needs hooks too.
+    HookMovesPassword,
+    /// It needs a plain chart, and no automatic rollback.
+    ChangeDropsRunningJob,
+    /// It needs the same.
+    RefusedRollbackMeetsForcedUpgrade,
+    /// It needs the same.
+    Reinstallation(Remains),
+    RecordKeyIsLost,
+}
+
+/// What a reinstallation finds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Remains {
+    /// The templates refuse them without their Secret.
+    Claims,
+    RetainedVolume,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -409,7 +409,7 @@ impl Desired {
         if self.word.is_multiple_of(2) { SOURCE } else { SCRATCH }
     }
 
-    fn api_key(&self) -> String {
+    pub(super) fn api_key(&self) -> String {
         format!("{CANARY}-{}", self.key_changes)
     }
 

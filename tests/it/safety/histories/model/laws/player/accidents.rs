@@ -37,6 +37,8 @@ pub(super) enum Moment {
     /// The status has this text.
     Status(&'static str),
     ApplicationIsGone,
+    /// There is an object at this path.
+    Exists(&'static str),
     After(Duration),
     Current,
 }
@@ -119,9 +121,7 @@ impl Player<'_> {
                 self.change(next).await;
             }
             Accident::SettingRemovesSecret => {
-                self.spec = next;
-                self.outcome.expected = next;
-                self.patch(json!({"spec": {"settings": {"word": word.to_string(), "external": true}}})).await;
+                self.change_with(word, json!({"external": true})).await;
                 self.reach(Moment::SecretIsRemoved, STEP_MAX, noise).await?;
                 self.migrations.ending = Ending::NeedsSecret;
                 self.patch(json!({"spec": {"settings": {"external": null}}})).await;
@@ -145,6 +145,11 @@ impl Player<'_> {
             Accident::SettingReplacesClaim => Box::pin(self.mistype_set(next, noise)).await?,
             Accident::UpgradeLacksHookValue => Box::pin(self.upgrade_without_hook_value(word, noise)).await?,
             Accident::OrphanIsSetInTime => Box::pin(self.keep_release(word, noise)).await?,
+            Accident::HookMovesPassword => Box::pin(self.move_hook_password(word, noise)).await?,
+            Accident::ChangeDropsRunningJob => Box::pin(self.drop_running_job(word, noise)).await?,
+            Accident::RefusedRollbackMeetsForcedUpgrade => Box::pin(self.refuse_rollback_command(word, noise)).await?,
+            Accident::Reinstallation(remains) => Box::pin(self.reinstall(remains, word, noise)).await?,
+            Accident::RecordKeyIsLost => Box::pin(self.lose_record_key(next, noise)).await?,
         }
         Ok(())
     }
@@ -297,6 +302,7 @@ impl Player<'_> {
                 Moment::Status(text) => application["status"].to_string().contains(text),
                 Moment::After(duration) => begun.elapsed() >= duration,
                 Moment::ApplicationIsGone => application.is_null(),
+                Moment::Exists(path) => self.cluster.send("GET", path, &json!({})).await.is_object(),
                 Moment::Current => is_current(&application) && begun.elapsed() >= STABLE_FOR,
             };
             if is_reached {

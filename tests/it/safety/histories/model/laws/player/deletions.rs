@@ -1,14 +1,16 @@
 //! Plays the accidents that could delete objects although nobody has decided that, and those of an uninstall.
 
+use barbless_package::grant::INSTANCE_LABEL;
 use barbless_package::request::SKIP_HOOKS;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::super::super::cluster::{APPLICATIONS, collection};
+use super::super::super::package::version_name;
 use super::super::super::runner::Violation;
 use super::super::UNASKED;
 use super::super::migrations::Ending;
-use super::super::package::feature_hook;
+use super::super::package::{STRICT_VERSION, feature_hook};
 use super::super::steps::{Complication, Inputs, Noise};
 use super::accidents::Moment;
 use super::{NOISE_AFTER, Player, STEP_MAX};
@@ -47,7 +49,7 @@ impl Player<'_> {
 
     /// `Orphan` is set while the first delete hook fails. A new Application then resumes the release.
     pub(super) async fn keep_release(&mut self, word: u8, noise: Noise) -> Result<(), Violation> {
-        let mut spec = self.get(APPLICATIONS, "app").await["spec"].take();
+        let spec = self.get(APPLICATIONS, "app").await["spec"].take();
         let before = (self.uids().await, self.migrations.started.len());
         self.edit_tenant(json!({"fails": "deletion"})).await;
         sleep(NOISE_AFTER).await;
@@ -64,28 +66,61 @@ impl Player<'_> {
         }
 
         self.edit_tenant(json!({"fails": null})).await;
+        self.create_application_again(spec, word).await;
+        Ok(())
+    }
+
+    pub(super) async fn create_application_again(&mut self, mut spec: Value, word: u8) {
         self.spec.word = word;
         self.outcome.expected = self.spec;
         spec["settings"]["word"] = word.to_string().into();
         let application = json!({"apiVersion": "deckhouse.io/v1alpha1", "kind": "Application", "metadata": {"name": "app"}, "spec": spec});
         self.cluster.send("POST", APPLICATIONS, &application).await;
-        Ok(())
     }
 
     pub(super) async fn uninstall_with(&mut self, complication: Complication, noise: Noise) -> Result<(), Violation> {
         let word = self.spec.word + 1;
-        if complication == Complication::FailedUpgrade {
-            self.migrations.ending = Ending::Failure;
-            self.change(Inputs { word, ..self.spec }).await;
-            self.reach(Moment::RetriesExceeded, STEP_MAX, noise).await?;
+        match complication {
+            Complication::LateOrphan => {}
+            Complication::FailedUpgrade => {
+                self.migrations.ending = Ending::Failure;
+                self.change(Inputs { word, ..self.spec }).await;
+                self.reach(Moment::RetriesExceeded, STEP_MAX, noise).await?;
+            }
+            Complication::Orphan => self.list_orphan(word, noise).await?,
+            Complication::SparedOrphan => {
+                self.list_orphan(word, noise).await?;
+                self.operator.stop().await;
+                self.patch(json!({"spec": {"settings": {"word": 1, "orphanResources": []}}})).await;
+                self.operator.start(&self.cluster).await;
+                self.reach(Moment::Stalled, STEP_MAX, noise).await?;
+            }
         }
         self.delete_application().await;
         self.reach(Moment::Migration, STEP_MAX, noise).await?;
         self.change_hook_value(word).await;
-        if complication == Complication::LateOrphan {
-            self.patch(json!({"spec": {"deletionPolicy": "Orphan"}})).await;
+        match complication {
+            Complication::LateOrphan => self.patch(json!({"spec": {"deletionPolicy": "Orphan"}})).await,
+            Complication::FailedUpgrade => {}
+            Complication::Orphan | Complication::SparedOrphan => {
+                self.reach(Moment::ApplicationIsGone, STEP_MAX, noise).await?;
+                let is_spared = self.get(&collection("Role"), "orphan").await.is_object();
+                if is_spared != (complication == Complication::SparedOrphan) {
+                    return Err(Violation::new(DATA, format!("after {complication:?}, an orphan exists: {is_spared}")));
+                }
+            }
         }
         Ok(())
+    }
+
+    async fn list_orphan(&mut self, word: u8, noise: Noise) -> Result<(), Violation> {
+        let orphan = json!({"metadata": {"name": "orphan", "labels": {INSTANCE_LABEL: "app"}}});
+        self.cluster.send("POST", &collection("Role"), &orphan).await;
+        let kinds = json!([{"kind": "Role", "version": "rbac.authorization.k8s.io/v1"}]);
+        self.spec = Inputs { version: STRICT_VERSION, word, ..self.spec };
+        let settings = json!({"word": word.to_string(), "orphanResources": kinds});
+        self.patch(json!({"spec": {"packageVersion": version_name(STRICT_VERSION), "settings": settings}})).await;
+        self.reach(Moment::Current, STEP_MAX, noise).await
     }
 
     pub(super) async fn delete_application(&self) {

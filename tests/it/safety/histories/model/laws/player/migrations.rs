@@ -3,16 +3,18 @@
 use std::time::Duration;
 
 use barbless_package::request::ROTATE_SECRETS;
+use serde_json::json;
 
 use super::super::super::runner::Violation;
-use super::super::UNASKED;
 use super::super::migrations::Ending;
 use super::super::steps::{Inputs, Noise};
+use super::super::{NOISE, UNASKED};
 use super::accidents::Moment;
 use super::{NOISE_AFTER, Player, STEP_MAX};
 
 /// More than two attempts and their backoff take.
 const SEVERAL_TIMEOUTS: Duration = Duration::from_secs(150);
+const WORKER: &str = "/apis/batch/v1/namespaces/default/jobs/worker";
 
 impl Player<'_> {
     /// Neither the change itself nor a newer one gives up on the migration.
@@ -23,6 +25,20 @@ impl Player<'_> {
         self.change(Inputs { word: word + 1, ..self.spec }).await;
         self.reach(Moment::After(SEVERAL_TIMEOUTS), STEP_MAX, noise).await?;
         self.migrations.ending = Ending::Success;
+        Ok(())
+    }
+
+    /// The Job is no Helm hook. The change that drops it waits for its end.
+    pub(super) async fn drop_running_job(&mut self, word: u8, noise: Noise) -> Result<(), Violation> {
+        self.change_with(word, json!({"worker": true})).await;
+        self.reach(Moment::Exists(WORKER), STEP_MAX, noise).await?;
+        self.reach(Moment::After(NOISE_AFTER), STEP_MAX, noise).await?;
+        self.change_with(word + 1, json!({"worker": null})).await;
+        self.reach(Moment::After(SEVERAL_TIMEOUTS), STEP_MAX, noise).await?;
+        let end = json!({"metadata": {"annotations": {"devcluster.barbless.dev/run": null}}});
+        if self.cluster.send("PATCH", WORKER, &end).await.is_null() {
+            return Err(Violation::new(NOISE, "a running Job was cut off"));
+        }
         Ok(())
     }
 

@@ -1,9 +1,11 @@
 //! Plays the accidents in which a rollback meets an edited password, a rotation that is not done, or a failing migration.
 
-use barbless_package::request::{FIELD_CONFLICTS, ROLLBACK_TO, ROTATE_SECRETS};
+use barbless_package::request::{COMMAND, FIELD_CONFLICTS, FORCE_CONFLICTS, ROLLBACK_TO, ROTATE_SECRETS, UPGRADE};
+use barbless_release::application::CommandRequest;
 use serde_json::json;
 use tokio::time::sleep;
 
+use super::super::super::cluster::{APPLICATIONS, collection};
 use super::super::super::runner::Violation;
 use super::super::UNASKED;
 use super::super::migrations::Ending;
@@ -101,6 +103,31 @@ impl Player<'_> {
         self.reach(Moment::After(STABLE_FOR), STEP_MAX, noise).await?;
         self.annotate(ROLLBACK_TO, None).await;
         self.retry(word).await;
+        Ok(())
+    }
+
+    /// A rollback command is refused during the migration of an `upgrade --force-conflicts`, which then needs its option.
+    pub(super) async fn refuse_rollback_command(&mut self, word: u8, noise: Noise) -> Result<(), Violation> {
+        let path = format!("{}/config", collection("ConfigMap"));
+        self.cluster.send("PATCH", &path, &json!({"data": {"state": "taken"}})).await;
+        let generation = self.get(APPLICATIONS, "app").await["metadata"]["generation"].as_i64().unwrap() + 1;
+        let command = || CommandRequest::new(generation, jiff::Timestamp::now());
+        let upgrade = CommandRequest { force_conflicts: true, ..command() };
+        let annotations = json!({COMMAND: upgrade.to_annotation(), UPGRADE: upgrade.id, FORCE_CONFLICTS: "true"});
+        self.spec.word = word;
+        self.outcome.expected = self.spec;
+        self.migrations.ending = Ending::Never;
+        let settings = json!({"word": word.to_string()});
+        self.patch(json!({"metadata": {"annotations": annotations}, "spec": {"settings": settings}})).await;
+        self.reach(Moment::Migration, STEP_MAX, noise).await?;
+
+        let rollback = CommandRequest { rollback_to: Some(99), ..command() };
+        self.patch(json!({"metadata": {"annotations": {COMMAND: rollback.to_annotation(), ROLLBACK_TO: "99"}}})).await;
+        self.reach(Moment::After(STABLE_FOR), STEP_MAX, noise).await?;
+        self.restart_operator().await;
+        self.migrations.ending = Ending::Success;
+        self.reach(Moment::After(3 * STABLE_FOR), STEP_MAX, noise).await?;
+        self.annotate(ROLLBACK_TO, None).await;
         Ok(())
     }
 

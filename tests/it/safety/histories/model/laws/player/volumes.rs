@@ -42,10 +42,7 @@ impl Player<'_> {
 
     /// A mistyped setting renames the StatefulSet. It is corrected while the change waits.
     pub(super) async fn mistype_set(&mut self, next: Inputs, noise: Noise) -> Result<(), Violation> {
-        self.spec = next;
-        self.outcome.expected = next;
-        let settings = json!({"word": next.word.to_string(), "set": "typo"});
-        self.patch(json!({"spec": {"settings": settings}})).await;
+        self.change_with(next.word, json!({"set": "typo"})).await;
         self.reach(Moment::ApprovalRequired, STEP_MAX, noise).await?;
         self.require_no_claim("state-typo-0").await?;
         self.patch(json!({"spec": {"settings": {"set": null}}})).await;

@@ -30,6 +30,9 @@ impl History<'_> {
         let earlier = self.env.snapshot().await.last_revision().unwrap();
         let next = Desired { has_given_login: true, key_changes: self.desired.key_changes + 1, ..self.next() };
         self.change(next, Route::Command).await?;
+        if self.env.snapshot().await.application.to_string().contains(&self.desired.api_key()) {
+            return Err(Violation::new("secrets", "the command has stored the API key in the Application"));
+        }
         let rollback = self.env.run(self.env.command("rollback", &format!("{earlier} --wait --yes"))).await;
         if !rollback.stderr.contains("RollbackUndoesRotation") {
             return Err(Violation::new("passwords", format!("a rollback undid the new key:\n{}", rollback.output())));
