@@ -102,6 +102,11 @@ impl DataAtRisk {
         self.deleted.is_empty() && self.narrowed.is_empty() && self.volumes.is_empty()
     }
 
+    /// What a confirmation has to cover.
+    pub fn guarded_writes(&self) -> impl Iterator<Item = GuardedWrite> {
+        self.deleted.keys().chain(self.narrowed.keys()).map(|it| GuardedWrite::DeleteData { object: it.clone() })
+    }
+
     /// A line of a plan for each of [`Self::volumes`] that is not deleted.
     pub fn describe_volumes(&self) -> impl Iterator<Item = String> {
         let staying = self.volumes.iter().filter(|(claim, _)| !self.deleted.contains_key(*claim));
@@ -225,9 +230,7 @@ pub fn admit(
 /// The writes of a plan that [`admit`] compares with a confirmed one.
 #[must_use]
 pub fn guarded_writes(plan: &Plan, findings: &PlanFindings, at_risk: &DataAtRisk) -> BTreeSet<GuardedWrite> {
-    let data = at_risk.deleted.keys().chain(at_risk.narrowed.keys());
-    let data = data.map(|it| GuardedWrite::DeleteData { object: it.clone() });
-    scope::deletions(plan).chain(data).chain(findings.secret_changes.iter().cloned()).collect()
+    scope::deletions(plan).chain(at_risk.guarded_writes()).chain(findings.secret_changes.iter().cloned()).collect()
 }
 
 /// A purge of `orphanResources` that may be executed.

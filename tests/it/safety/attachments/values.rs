@@ -441,6 +441,37 @@ async fn a_moved_password_waits_for_approval_in_a_secret_that_the_hook_writes() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_command_without_an_operator_shows_and_refuses_the_password_that_a_hook_would_move() {
+    let env = OperatorEnv::new().await;
+    let _server = env.serve(env.api.router()).await;
+    write_chart(&env, &stateful_set());
+    for path in ["firstPassword", "rootPassword"] {
+        let script = format!(
+            r#"hook("make", {{ beforeHelm: 1 }}, (ctx) => {{
+              const password = ctx.values.get("/{path}") ?? crypto.randomUUID();
+              ctx.values.set("/{path}", password);
+              ctx.patches.apply({{ apiVersion: "v1", kind: "Secret", metadata: {{ name: "login" }}, stringData: {{ password }} }});
+            }});"#
+        );
+        let mut hook = inline("gen", &script);
+        hook["permissions"] = json!([permission("", "Secret", &["apply"])]);
+        std::fs::write(env.path(&format!("{path}.yaml")), json!({"hooks": [hook]}).to_string()).unwrap();
+    }
+    run(&env, "install web web --attach firstPassword.yaml --no-operator --yes", 0).await;
+    env.send("POST", "api/v1", "persistentvolumeclaims", &claim("data-db-0")).await.unwrap();
+    let first = env.object("v1", "Secret", "login").await["data"].take();
+
+    let upgrade = "upgrade web web --attach rootPassword.yaml --no-operator";
+    let plan = run(&env, &format!("{upgrade} --dry-run"), 0).await;
+    assert!(plan.contains("Secret/login: password gets a generated value"), "{plan}");
+    let refused = run(&env, &format!("{upgrade} --yes"), 1).await;
+    assert!(refused.contains("--allow-data-loss"), "{refused}");
+    assert_eq!(env.object("v1", "Secret", "login").await["data"], first);
+    run(&env, &format!("{upgrade} --yes --allow-data-loss"), 0).await;
+    assert_ne!(env.object("v1", "Secret", "login").await["data"], first);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_rollback_does_not_empty_a_key_that_a_hook_has_filled_since() {
     let env = OperatorEnv::new().await;
     let _server = env.serve(env.api.router()).await;

@@ -3,7 +3,7 @@
 //! Hooks run for real and are told that it is a dry run. The values that they set reach the next hook, and their operations
 //! are checked and tried. Later steps read what those would have written. A plan is kept instead of applied.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use barbless_cluster::PredictedWrites;
@@ -86,6 +86,8 @@ pub struct DryRun {
     pub pending_deletion: Option<PendingDeletion>,
     /// What the plan says about missing and replaced PVCs.
     pub emptied_volumes: Vec<String>,
+    /// The keys of Secrets whose passwords the operations of hooks replace.
+    pub passwords_replaced_by_hooks: BTreeMap<ObjectRef, BTreeSet<String>>,
     /// The writes that the gate compares with a confirmed plan, of each apply.
     pub guarded_writes: BTreeSet<GuardedWrite>,
 }
@@ -341,6 +343,7 @@ impl DryRunPerformer {
                 let run = Box::pin(preview::run(&parts.runner, &hook, trigger, attempt, &mut check, &mut self.memory))
                     .await?;
                 self.result.guarded_writes.append(&mut check.writes);
+                self.result.passwords_replaced_by_hooks.extend(check.replaced_passwords);
                 self.hook_refusal = self.hook_refusal.take().or(check.refusal);
                 self.keep(run)
             }

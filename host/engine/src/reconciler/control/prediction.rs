@@ -209,7 +209,8 @@ impl Prediction {
             review.compare_with(last, &run.attachments);
         }
         review.bookkeeping = bookkeeping(&run, &foreseen);
-        for (object, keys) in run.planned.iter().filter(|_| run.applies).flat_map(|it| &it.replaced_passwords) {
+        let rendered = run.planned.iter().filter(|_| run.applies).flat_map(|it| &it.replaced_passwords);
+        for (object, keys) in rendered.chain(&run.passwords_replaced_by_hooks) {
             let describe = |key| {
                 format!(
                     "{}/{}: {key} gets a generated value, and PVCs may need the old one; to keep it, pass it in the values",

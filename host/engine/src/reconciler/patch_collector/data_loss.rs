@@ -3,17 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use barbless_cluster::HookWriter;
+use barbless_cluster::{HookWriter, Jq};
 use barbless_lifecycle::event::{Answer, Failure};
 use barbless_lifecycle::gate::{AdmittedOperations, DataAtRisk, DeletionRule, admit_operations};
 use barbless_package::hook::{Stage, Trigger};
+use barbless_package::identity::ObjectRef;
 use barbless_package::patch_collector::{Action, Operation};
 use barbless_release::application::Intent;
 use barbless_release::approval::APPROVE_DELETION;
 use barbless_release::release::ReleaseAction;
 use barbless_release::release::scope::{GuardedWrite, PlanScope};
 
-use super::passwords::{self, DisplacedPasswords};
+use super::passwords;
 use crate::reconciler::environment::{Environment, cluster_failure};
 use crate::reconciler::gate;
 use crate::reconciler::hook_run::{Callee, Output};
@@ -80,18 +81,26 @@ pub(super) async fn admit(
         require_shown(&runner.env, confirmed, hook, operations).await?;
     }
     let rule = rules.deletion;
-    let deleted = match rule {
-        DeletionRule::Allowed if rules.confirmed.is_none() => BTreeMap::new(),
-        _ => writer.endangered_by(operations, &JqPatches::new(&runner.packages)).await,
+    let at_risk = match rule {
+        DeletionRule::Allowed if rules.confirmed.is_none() => DataAtRisk::default(),
+        _ => Box::pin(assess(output, writer, operations, &JqPatches::new(&runner.packages))).await?,
     };
     if let Some(confirmed) = &rules.confirmed {
-        confirmed.allows(&deleted.keys().map(|it| GuardedWrite::DeleteData { object: it.clone() }).collect())?;
+        confirmed.allows(&at_risk.guarded_writes().collect())?;
     }
-    let narrowed = match rule {
-        DeletionRule::Allowed => DisplacedPasswords::new(),
-        _ => Box::pin(passwords::displaced(output, writer, operations)).await?,
-    };
-    decide(&runner.env, hook, rule, DataAtRisk { deleted, narrowed, ..DataAtRisk::default() }).await
+    decide(&runner.env, hook, rule, at_risk).await
+}
+
+/// Reads the data and the passwords that the operations would destroy.
+pub(super) async fn assess(
+    output: &Output<'_>,
+    writer: &HookWriter,
+    operations: &[Operation],
+    jq: &dyn Jq,
+) -> Result<DataAtRisk, Failure> {
+    let deleted = Box::pin(writer.endangered_by(operations, jq)).await;
+    let narrowed = Box::pin(passwords::displaced(output, writer, operations, jq)).await?;
+    Ok(DataAtRisk { deleted, narrowed, ..DataAtRisk::default() })
 }
 
 async fn decide(
@@ -114,18 +123,23 @@ pub(crate) struct PreviewCheck {
     rule: DeletionRule,
     /// The data that the run deletes.
     pub(crate) writes: BTreeSet<GuardedWrite>,
+    /// The keys of Secrets whose passwords it replaces.
+    pub(crate) replaced_passwords: BTreeMap<ObjectRef, BTreeSet<String>>,
     /// What would stop the run.
     pub(crate) refusal: Option<Answer>,
 }
 
 impl PreviewCheck {
     pub(crate) fn new(rule: DeletionRule) -> Self {
-        Self { rule, writes: BTreeSet::new(), refusal: None }
+        Self { rule, writes: BTreeSet::new(), replaced_passwords: BTreeMap::new(), refusal: None }
     }
 
     /// Examines what a run deletes before its first operation is predicted, so that the request for approval is that of a real run.
     pub(super) async fn examine(&mut self, env: &Environment, hook: &str, at_risk: DataAtRisk) {
-        self.writes.extend(at_risk.deleted.keys().map(|it| GuardedWrite::DeleteData { object: it.clone() }));
+        self.writes.extend(at_risk.guarded_writes());
+        for (secret, (_, keys)) in &at_risk.narrowed {
+            self.replaced_passwords.entry(secret.clone()).or_default().extend(keys.iter().cloned());
+        }
         let refusal = decide(env, hook, self.rule, at_risk).await.err();
         self.refusal = self.refusal.take().or(refusal);
     }

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use barbless_cluster::HookWriter;
+use barbless_cluster::{HookWriter, Jq};
 use barbless_lifecycle::event::Failure;
 use barbless_package::identity::ObjectRef;
 use barbless_package::patch_collector::{Action, Operation};
@@ -12,16 +12,16 @@ use barbless_release::release::lost_values::may_have_left_data;
 use crate::reconciler::environment::{Environment, cluster_failure};
 use crate::reconciler::gate::volumes::has_volumes;
 use crate::reconciler::hook_run::{HookRunner, Output};
-use crate::reconciler::package::jq::JqPatches;
 
 /// The keys of Secrets, as [`barbless_lifecycle::gate::DataAtRisk::narrowed`] has them.
-pub(super) type DisplacedPasswords = BTreeMap<ObjectRef, (String, Vec<String>)>;
+type DisplacedPasswords = BTreeMap<ObjectRef, (String, Vec<String>)>;
 
 /// The keys in which a new value of a hook would take the place of a generated password that existing data knows.
 pub(super) async fn displaced(
     output: &Output<'_>,
     writer: &HookWriter,
     operations: &[Operation],
+    jq: &dyn Jq,
 ) -> Result<DisplacedPasswords, Failure> {
     let HookRunner { env, packages, .. } = output.callee.runner;
     let can_replace = |it: &&Operation| {
@@ -36,7 +36,7 @@ pub(super) async fn displaced(
     for operation in writes {
         let written = match operation.action.written_fields() {
             Some(object) => Some(Cow::Borrowed(object)),
-            None => writer.result_of(operation, &JqPatches::new(packages)).await.map(Cow::Owned),
+            None => writer.result_of(operation, jq).await.map(Cow::Owned),
         };
         let Some(written) = written.filter(|it| displacement.is_possible_in(it)) else { continue };
         if let Some(live) = Box::pin(env.cluster.get(&operation.target)).await.map_err(cluster_failure)? {

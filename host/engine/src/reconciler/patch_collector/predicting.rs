@@ -1,15 +1,13 @@
 //! The writer of a dry run: it keeps the values, and tries the operations without applying them.
 
 use barbless_cluster::ForeseenOperation;
-use barbless_lifecycle::gate::DataAtRisk;
 use barbless_package::failure::Failure;
 use barbless_package::patch_collector::{Operation, OperationResult};
 use barbless_package::reason::Code;
 use barbless_package::run::PreviewMemory;
 use futures::future::BoxFuture;
 
-use super::data_loss::PreviewCheck;
-use super::passwords;
+use super::data_loss::{self, PreviewCheck};
 use crate::reconciler::gate::policy;
 use crate::reconciler::hook_run::{Accepted, Callee, Destination, Output, Refusal, Results, Settled, Writer};
 
@@ -85,9 +83,7 @@ impl<'a> PredictingWriter<'a> {
     ) -> Result<Vec<(Operation, PredictedResult)>, Failure> {
         let Callee { runner, package, hook } = output.callee;
         let writer = policy::hook_writer(&runner.gate, package.origin(), runner.packages.hook_managers(hook));
-        let deleted = Box::pin(writer.endangered_by(operations, jq)).await;
-        let narrowed = Box::pin(passwords::displaced(output, &writer, operations)).await?;
-        let at_risk = DataAtRisk { deleted, narrowed, ..DataAtRisk::default() };
+        let at_risk = Box::pin(data_loss::assess(output, &writer, operations, jq)).await?;
         Box::pin(self.data_check.examine(&runner.env, hook, at_risk)).await;
         let mut predicted = Vec::new();
         for (operation, refusal) in std::mem::take(&mut self.checked) {
