@@ -239,8 +239,9 @@ impl ChangeState {
     pub(super) fn input_applied(&mut self, inputs: &Inputs) {
         let Some(change) = self.log.unfinished() else { return };
         let needs_rollback = change.kind == ChangeKind::Rollback && change.origin != ChangeOrigin::AutoRollback;
-        let is_postponed =
-            inputs.is_in_maintenance() && inputs.selected().is_some_and(|it| it.requests.upgrade.is_some());
+        let needs_revision =
+            change.revision.is_none() && inputs.selected().is_some_and(|it| it.requests.upgrade.is_some());
+        let is_postponed = needs_revision && inputs.is_in_maintenance();
         if !needs_rollback && !is_postponed {
             self.log.end(ChangePhase::Succeeded);
         }

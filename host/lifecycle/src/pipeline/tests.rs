@@ -455,6 +455,25 @@ fn a_change_that_maintenance_withholds_is_not_reported_as_installed() {
     }
 }
 
+#[test]
+fn a_requested_upgrade_that_the_start_of_maintenance_applies_has_succeeded() {
+    let upgrade = |id: &str| input_of("2.0.0").edited(|it| it.requests.upgrade = Some(id.to_owned()));
+    let mut world = installed();
+    world.digest = "other".into();
+    world.observe(upgrade("first").in_maintenance());
+    while !world.flying.values().any(|it| matches!(it, Work::Apply(_))) {
+        assert!(world.answer());
+    }
+    let progress = barbless_release::application::AttemptProgress { revision: Some(2), ..Default::default() };
+    world.send(Event::Attempt(Box::new(progress)));
+    world.settle();
+    assert_eq!(crate::status::of(&world.app).activity, Activity::Current);
+
+    world.observe(upgrade("second").in_maintenance());
+    world.settle();
+    assert_eq!(crate::status::of(&world.app).activity, Activity::Stalled("InMaintenance".to_owned()));
+}
+
 fn installed() -> World {
     let mut world = World::new();
     world.observe(input_of("1.0.0"));

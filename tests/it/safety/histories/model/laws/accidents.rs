@@ -7,7 +7,7 @@ use super::package::{self, Flavor};
 use super::steps::{Accident, Action, Complication, Interference, Noise, Remains, Rotation, Script};
 use super::{play, play_or_panic};
 
-const ACCIDENTS: [(Accident, &[&str]); 34] = [
+const ACCIDENTS: [(Accident, &[&str]); 35] = [
     (Accident::DuringMigration(Interference::DeleteSecret), &["1 1 0"]),
     (Accident::DuringMigration(Interference::DeleteSecretAndChangeMore), &["1 1 0", "1 2 0"]),
     (Accident::DuringMigration(Interference::EditPassword), &["1 1 0"]),
@@ -42,6 +42,7 @@ const ACCIDENTS: [(Accident, &[&str]); 34] = [
     (Accident::Reinstallation(Remains::Claims), &["1 0 0", "1 1 0"]),
     (Accident::Reinstallation(Remains::RetainedVolume), &["1 0 0", "1 1 0"]),
     (Accident::RecordKeyIsLost, &["1 1 0"]),
+    (Accident::MaintenanceBeginsDuringMigration, &["1 1 0"]),
 ];
 
 /// A hook changes a value during each.

@@ -134,6 +134,8 @@ pub(super) enum Accident {
     /// It needs the same.
     Reinstallation(Remains),
     RecordKeyIsLost,
+    /// A command has requested the change. The mode ends again once that has succeeded.
+    MaintenanceBeginsDuringMigration,
 }
 
 /// What a reinstallation finds.

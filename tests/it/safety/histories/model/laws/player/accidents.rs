@@ -149,6 +149,7 @@ impl Player<'_> {
             Accident::ChangeDropsRunningJob => Box::pin(self.drop_running_job(word, noise)).await?,
             Accident::RefusedRollbackMeetsForcedUpgrade => Box::pin(self.refuse_rollback_command(word, noise)).await?,
             Accident::Reinstallation(remains) => Box::pin(self.reinstall(remains, word, noise)).await?,
+            Accident::MaintenanceBeginsDuringMigration => Box::pin(self.maintain_during_migration(word, noise)).await?,
             Accident::RecordKeyIsLost => Box::pin(self.lose_record_key(next, noise)).await?,
         }
         Ok(())
