@@ -18,6 +18,7 @@ use barbless_release::release::rename::Obstacle;
 use serde_json::Value;
 
 use crate::former_marks::{is_written_by_hooks, rename_marks};
+use crate::limits::CONFLICT_RETRIES;
 use crate::patch_collector::{ObjectPrecheck, Performed};
 use crate::release::DataLossFinder;
 use crate::request::{Target, label};
@@ -168,10 +169,32 @@ impl HookWriter {
         Ok(HookWrite { result, version })
     }
 
-    /// Moves the fields of an apply from a predecessor to the manager of the hook: the hook has them too, and the predecessor
-    /// then applies only its others. Unlike a patch of `managedFields`, that needs no further permission. Returns the object if it
-    /// has succeeded. Otherwise the next apply finds the predecessor again.
+    /// Repeats [`Self::try_take_over`] while somebody else writes the object in between. Returns the object if it has succeeded.
+    /// Otherwise the next apply finds the predecessor again.
     async fn take_over(
+        &self,
+        application: &ApplicationId,
+        operation: &Operation,
+        before: &Value,
+        after: &Value,
+        jq: &dyn Jq,
+    ) -> Option<Value> {
+        self.guards.managers.predecessor(&hook_manager(application), operation, before)?;
+        let mut taken_over = Box::pin(self.try_take_over(application, operation, before, after, jq)).await;
+        for _ in 0..CONFLICT_RETRIES {
+            if taken_over.is_some() {
+                break;
+            }
+            let live = self.cluster.get(&ObjectRef::of(after).ok()?).await.ok()?;
+            let live = live.filter(|it| it["metadata"]["uid"] == after["metadata"]["uid"])?;
+            taken_over = Box::pin(self.try_take_over(application, operation, &live, &live, jq)).await;
+        }
+        taken_over
+    }
+
+    /// Moves the fields of an apply from a predecessor to the manager of the hook: the hook has them too, and the predecessor
+    /// then applies only its others. Unlike a patch of `managedFields`, that needs no further permission.
+    async fn try_take_over(
         &self,
         application: &ApplicationId,
         operation: &Operation,
