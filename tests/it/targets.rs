@@ -136,8 +136,13 @@ fn repeat(mut on_real: &[&str], under_faults: &[&str]) -> (Vec<Pass>, Option<Pas
     let (cluster_wide, others): (Vec<_>, Vec<_>) =
         on_real.iter().partition(|name| has_second_plane && is_in(CLUSTER_WIDE, name));
     // The control plane collects its garbage less often, which trades memory for time.
-    let run_real = |name, tests: &[&str], threads| {
-        (!tests.is_empty()).then(|| Pass::run(name, tests, threads, &[(TARGET, "real"), ("GOGC", "300")]))
+    let run_real = |name: &'static str, tests: &[&str], threads| {
+        let run = || Pass::run(name, tests, threads, &[(TARGET, "real"), ("GOGC", "300")]);
+        let pass = (!tests.is_empty()).then(|| Pass::stored(name, tests).unwrap_or_else(run))?;
+        if pass.problems().is_empty() && pass.without_target().is_empty() {
+            pass.store();
+        }
+        Some(pass)
     };
     std::thread::scope(|scope| {
         let cluster_wide = scope.spawn(|| run_real("real, cluster-wide", &cluster_wide, per_core(1)));
