@@ -2,6 +2,13 @@
 
 mod per_object;
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use axum::extract::Request;
+use axum::http::Method;
+use axum::middleware::{Next, from_fn};
 use serde_json::{Value, json};
 
 use super::chart;
@@ -133,6 +140,43 @@ async fn a_hook_takes_over_its_fields_from_the_manager_that_all_hooks_once_share
     let managers =
         Vec::from_iter(copy["metadata"]["managedFields"].as_array().unwrap().iter().map(|it| &it["manager"]));
     assert_eq!(managers, ["barbless-hooks-web/hook:serve"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_of_somebody_else_does_not_stop_the_take_over_of_fields() {
+    let script = r#"hook("serve", { beforeHelm: 1 }, (ctx) => {
+      ctx.patches.apply({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "copy" }, data: { state: "new" } });
+    });"#;
+    let env = OperatorEnv::new().await;
+    let script = format!("{PRELUDE}{script}");
+    chart(&env.path("packages"), "web", &[("package.yaml", PERMISSIONS), ("hooks/main.js", &script)]);
+    let earlier =
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "copy"}, "data": {"state": "old"}});
+    env.cluster.apply_object("barbless-hooks-web", env.api.namespace(), &earlier).await.unwrap();
+
+    // The third write is the one in which the shared manager gives the field up.
+    let (writes, cluster, namespace) =
+        (Arc::new(AtomicUsize::new(0)), env.cluster.clone(), env.api.namespace().to_owned());
+    let interfere = move |request: Request, next: Next| {
+        let is_write = request.method() == Method::PATCH && !request.uri().to_string().contains("dryRun");
+        let is_third =
+            is_write && request.uri().path().ends_with("/copy") && writes.fetch_add(1, Ordering::SeqCst) == 2;
+        let (cluster, namespace) = (cluster.clone(), namespace.clone());
+        async move {
+            if is_third {
+                let other = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "copy"}, "data": {"other": "1"}});
+                cluster.apply_object("other", &namespace, &other).await.unwrap();
+            }
+            next.run(request).await
+        }
+    };
+    let _operator = env.operator_on(env.api.seen_by_the_program(env.api.router().layer(from_fn(interfere))), &[]).await;
+    env.install("web", "web", json!({})).await;
+    env.ready("web").await;
+    let copy = env.send("GET", "api/v1", "configmaps/copy", &json!({})).await.unwrap();
+    let managers =
+        copy["metadata"]["managedFields"].as_array().unwrap().iter().map(|it| it["manager"].as_str().unwrap());
+    assert_eq!(BTreeSet::from_iter(managers), BTreeSet::from(["barbless-hooks-web/hook:serve", "other"]));
 }
 
 #[tokio::test(flavor = "multi_thread")]
