@@ -246,12 +246,13 @@ impl AdmittedPurge {
 }
 
 /// Admits the purge of the kinds that the values list. `None` if nothing is to be purged. Orphans can be PVCs and no plan
-/// names them, so only an explicit removal purges them.
+/// names them, so only an explicit removal purges them. `settings` are those that the values were made from.
 ///
 /// # Errors
 /// Why the list cannot be trusted. Nothing is purged then, and the removal goes on.
 pub fn admit_purge(
     intent: &Intent,
+    settings: &Value,
     values: &Value,
     are_settings_valid: bool,
 ) -> Result<Option<AdmittedPurge>, Failure> {
@@ -271,7 +272,7 @@ pub fn admit_purge(
         return Err(skipped(Code::SettingsInvalid.as_str(), &"the settings are invalid or missing"));
     }
     // So may the last accepted settings.
-    if let Some(listed) = wanted.get("orphanResources") {
+    if let Some(listed) = wanted.get("orphanResources").filter(|it| **it != settings["orphanResources"]) {
         let is_listed = |kind: &str| listed.as_array().into_iter().flatten().any(|it| it["kind"] == kind);
         if let Some(spared) = kinds.iter().find(|it| !is_listed(&it.kind)) {
             let why = format!("orphanResources in the settings does not list {}", spared.kind);

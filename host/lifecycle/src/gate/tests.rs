@@ -153,7 +153,8 @@ fn orphans_are_purged_only_by_an_explicit_removal_with_a_trusted_list() {
     let kinds = |is_removal_explicit, are_settings_valid| {
         let undertaking =
             if is_removal_explicit { barbless_release::application::Undertaking::Deletion } else { Default::default() };
-        let admitted = admit_purge(&Intent { undertaking, ..Intent::default() }, &values, are_settings_valid);
+        let admitted =
+            admit_purge(&Intent { undertaking, ..Intent::default() }, &json!({}), &values, are_settings_valid);
         admitted.map(|it| it.map(|it| it.kinds().to_vec())).map_err(|it| it.reason)
     };
     assert_eq!(kinds(true, true), Ok(Some(vec![("PersistentVolumeClaim".to_owned(), "v1".to_owned())])));
@@ -176,7 +177,19 @@ fn accepted_settings_purge_nothing_if_those_of_the_spec_spare_a_kind() {
         let input = barbless_release::application::ApplicationInput::of_version("1.0.0", settings.clone());
         let undertaking = barbless_release::application::Undertaking::Deletion;
         let intent = Intent { input: input.into(), undertaking, ..Intent::default() };
-        let admitted = admit_purge(&intent, &values, true).map(|it| it.is_some()).map_err(|it| it.reason);
+        let admitted = admit_purge(&intent, &values, &values, true).map(|it| it.is_some()).map_err(|it| it.reason);
         assert_eq!(admitted, if is_purged { Ok(true) } else { Err("SettingsInvalid".to_owned()) }, "{settings}");
     }
+}
+
+#[test]
+fn a_hook_can_add_a_kind_to_those_of_the_settings() {
+    let [jobs, secrets] = [json!({"kind": "Job", "version": "batch/v1"}), json!({"kind": "Secret", "version": "v1"})];
+    let settings = json!({"orphanResources": [jobs]});
+    let input = barbless_release::application::ApplicationInput::of_version("1.0.0", settings.clone());
+    let undertaking = barbless_release::application::Undertaking::Deletion;
+    let intent = Intent { input: input.into(), undertaking, ..Intent::default() };
+    let admitted =
+        admit_purge(&intent, &settings, &json!({"orphanResources": [jobs, secrets]}), true).unwrap().unwrap();
+    assert_eq!(Vec::from_iter(admitted.kinds().iter().map(|it| it.0.as_str())), ["Job", "Secret"]);
 }

@@ -283,7 +283,8 @@ pub(crate) async fn remove_finalizer(env: &Environment, intent: &Intent) -> Resu
 /// The purge that the values of the package ask for, if there is one.
 async fn admitted_purge(release: &Release, intent: &Intent) -> Result<Option<AdmittedPurge>, Failure> {
     let are_settings_valid = release.packages.has_valid_values();
-    let admitted = match rules::admit_purge(intent, &release.packages.documents().values, are_settings_valid) {
+    let documents = release.packages.documents();
+    let admitted = match rules::admit_purge(intent, &documents.settings, &documents.values, are_settings_valid) {
         Ok(Some(admitted)) if !terminating::applies(&release.env, intent).await => admitted,
         Ok(_) => return Ok(None),
         Err(failure) => {
