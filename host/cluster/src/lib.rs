@@ -88,7 +88,7 @@ pub use record::ChangeAttempt;
 pub use record::{Confirmation, ExpectedHistory, Fencing, Guards, ReleaseStore, RevisionFence};
 pub use record::{
     HEARTBEAT, HelmMarks, HelmRelease, HookPhase, HookRun, NewRevision, Record, RecordError, RecordedHook,
-    SIGN_RECORDS, SuspendedRelease, adopt_fields, helm_marks,
+    SIGN_RECORDS, SavedState, SuspendedRelease, adopt_fields, helm_marks,
 };
 pub use record::{ListedRelease, RecordSnapshot, UnrecordedValues};
 pub use release::{

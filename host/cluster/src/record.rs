@@ -60,7 +60,7 @@ pub use signature::SIGN_RECORDS;
 use signature::Signature;
 pub(crate) use signature::{CurrentKey, RecordKey};
 pub use snapshot::{RecordSnapshot, ReleaseStore};
-pub use suspended::SuspendedRelease;
+pub use suspended::{SavedState, SuspendedRelease};
 pub use takeover::{HelmMarks, HelmRelease, helm_marks};
 pub(crate) use takeover::{HookIdentity, hook_identity};
 

@@ -170,7 +170,8 @@ async fn the_operator_previews_its_delete_hooks_and_its_purge() {
 
     let data = format!("DATA IS DELETED\n  PersistentVolumeClaim {}/data\n", env.api.namespace());
     let hooks = ["(beforeDeleteHelm)\n", "(afterDeleteHelm)\n", "+ create ConfigMap"];
-    let keeping = cli.shows("uninstall web --dry-run", &["data is kept for a reinstallation"]).await;
+    let kept = ["data is kept for a reinstallation", "/sh.helm.release.v1.web.suspended keeps the generated values"];
+    let keeping = cli.shows("uninstall web --dry-run", &kept).await;
     assert!(!keeping.contains("DATA IS DELETED"), "{keeping}");
     let plan = cli.shows("uninstall web --dry-run --allow-data-loss", &hooks).await;
     assert_shows(&plan, &["- delete ConfigMap/orphan\n", &data, "for the operator\n  set deletionPolicy: Delete in"]);

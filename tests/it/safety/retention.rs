@@ -121,6 +121,11 @@ async fn generated_values_outlive_a_claim_whose_volume_may_not_be_read() {
     let router = env.api.seen_by_the_program(env.api.router().layer(from_fn(forbid)));
     let _operator = env.operator_on(router, &[]).await;
     reinstall_on_retained_volume(&env).await;
+    eventually("an Event that names the Secret", async || {
+        let events = json!(env.list("Event", "").await).to_string();
+        if events.contains(".suspended keeps the generated values until you delete it") { Ok(()) } else { Err(events) }
+    })
+    .await;
 }
 
 fn forbidden() -> Response {

@@ -53,6 +53,12 @@ pub struct SuspendedRelease {
 }
 
 impl SuspendedRelease {
+    /// The Secret in which it is saved.
+    #[must_use]
+    pub fn secret(application: &ApplicationId) -> ObjectRef {
+        secret_ref(application)
+    }
+
     /// The state of the release with this history; nothing if it is empty.
     #[must_use]
     pub fn of(history: &[Record]) -> Option<Self> {
@@ -68,6 +74,17 @@ impl SuspendedRelease {
             is_forged: false,
         })
     }
+}
+
+/// How long the Secret of a [`SuspendedRelease`] stays.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SavedState {
+    /// It was not written, because nothing stays that could need it.
+    NotNeeded,
+    /// It is garbage collected with the last of its owners.
+    Owned,
+    /// It stays until somebody deletes it.
+    Unowned,
 }
 
 /// What becomes of the PersistentVolume of a PVC when that is deleted.
@@ -102,7 +119,6 @@ impl Cluster {
     /// unless that is being deleted, so the Secret is garbage collected with the last of them. Without either, nothing is
     /// saved. The Secret has no owner if a volume may stay that cannot be one. Neither has that of a module: a Module also
     /// goes when its folder is missing by mistake.
-    /// Returns whether anything was saved.
     ///
     /// # Errors
     /// If the API server refuses or does not answer.
@@ -111,7 +127,7 @@ impl Cluster {
         application: &ApplicationId,
         release: &SuspendedRelease,
         claims: &ClaimLists,
-    ) -> Result<bool, Error> {
+    ) -> Result<SavedState, Error> {
         let mut owners = Vec::new();
         if !application.is_module() {
             let live =
@@ -123,7 +139,7 @@ impl Cluster {
             let has_local_claim = kept.volumes().any(is_local);
             let is_remote = |it: &ObjectRef| !is_local(it) && (it.gvk.kind == CLAIM || !has_local_claim);
             if live.is_none() && kept.volumes().any(is_remote) {
-                return self.write_release_state(application, release, &[]).await.map(|()| true);
+                return self.write_release_state(application, release, &[]).await;
             }
             match claims.of(self, application.namespace()).await? {
                 Some(claims) => {
@@ -141,7 +157,7 @@ impl Cluster {
                         match Box::pin(self.volume_fate(claim)).await? {
                             VolumeFate::Retained(it) => owners.push(owner_reference(&it, &json!("v1"), &json!(VOLUME))),
                             VolumeFate::Unknown if is_kept && live.is_none() => {
-                                return self.write_release_state(application, release, &[]).await.map(|()| true);
+                                return self.write_release_state(application, release, &[]).await;
                             }
                             VolumeFate::Unknown | VolumeFate::EndsWithClaim => {}
                         }
@@ -149,15 +165,15 @@ impl Cluster {
                 }
                 // Any PVC may stay, so the Secret does too.
                 None if release.manifests.iter().any(may_leave_claims) => {
-                    return self.write_release_state(application, release, &[]).await.map(|()| true);
+                    return self.write_release_state(application, release, &[]).await;
                 }
                 None => {}
             }
             if owners.is_empty() {
-                return Ok(false);
+                return Ok(SavedState::NotNeeded);
             }
         }
-        self.write_release_state(application, release, &owners).await.map(|()| true)
+        self.write_release_state(application, release, &owners).await
     }
 
     /// An application's ServiceAccount seldom has access to PersistentVolumes.
@@ -215,7 +231,7 @@ impl Cluster {
 
     async fn remove_state_owners(&self, application: &ApplicationId) -> Result<(), Error> {
         match self.records().suspended_release(application).await?.filter(|it| !it.is_forged) {
-            Some(release) => self.write_release_state(application, &release, &[]).await,
+            Some(release) => self.write_release_state(application, &release, &[]).await.map(drop),
             None => Ok(()),
         }
     }
@@ -225,7 +241,7 @@ impl Cluster {
         application: &ApplicationId,
         release: &SuspendedRelease,
         owners: &[Value],
-    ) -> Result<(), Error> {
+    ) -> Result<SavedState, Error> {
         let state = self.state_secret(application);
         let mut secret = state.manifest(&json!(release));
         if application.release_name() != application.name() {
@@ -234,7 +250,8 @@ impl Cluster {
         if !owners.is_empty() {
             secret["metadata"]["ownerReferences"] = json!(owners);
         }
-        state.apply(&secret).await
+        state.apply(&secret).await?;
+        Ok(if owners.is_empty() { SavedState::Unowned } else { SavedState::Owned })
     }
 
     pub(super) async fn sign_suspended_release(

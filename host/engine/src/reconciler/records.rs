@@ -1,7 +1,8 @@
 //! Reads the history of a release, and the identity that follows from it.
 
 use barbless_cluster::{
-    ApplyPolicy, ClaimLists, Record, RecordError, RecordSnapshot, ReleaseStore, SIGN_RECORDS, SuspendedRelease,
+    ApplyPolicy, ClaimLists, Record, RecordError, RecordSnapshot, ReleaseStore, SIGN_RECORDS, SavedState,
+    SuspendedRelease,
 };
 use barbless_package::failure::Failure;
 use barbless_package::grant::policy::RECORD_KEY_SECRET;
@@ -248,5 +249,22 @@ pub(crate) async fn save_for_resume(
         release.manifests.extend(earlier.manifests);
         release.version = earlier.version;
     }
-    env.cluster.save_release_state(&env.id, &release, claims).await.map_err(cluster_failure)
+    save_state(claims, env, &release).await
+}
+
+/// Returns whether anything was saved. A module's Secret never has an owner, so that is no news.
+pub(crate) async fn save_state(
+    claims: &ClaimLists,
+    env: &Environment,
+    release: &SuspendedRelease,
+) -> Result<bool, Failure> {
+    let saved = Box::pin(env.cluster.save_release_state(&env.id, release, claims)).await.map_err(cluster_failure)?;
+    if saved == SavedState::Unowned && !env.id.is_module() {
+        let message = format!(
+            "{} keeps the generated values until you delete it, because Barbless cannot tell when the volumes are gone",
+            SuspendedRelease::secret(&env.id)
+        );
+        Box::pin(env.warn_user(Code::DataKept.failure(message))).await;
+    }
+    Ok(saved != SavedState::NotNeeded)
 }

@@ -133,9 +133,7 @@ pub(crate) async fn uninstall(
                 saved.kept_data.objects.clear();
             }
             report_kept(&release.env, &saved.kept_data).await;
-            let is_needed = Box::pin(cluster.save_release_state(id, &saved, &ClaimLists::default()))
-                .await
-                .map_err(cluster_failure)?;
+            let is_needed = Box::pin(records::save_state(&ClaimLists::default(), &release.env, &saved)).await?;
             if !is_needed {
                 cluster.delete_suspended_release(id).await.map_err(cluster_failure)?;
             }

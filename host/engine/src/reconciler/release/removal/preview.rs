@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use barbless_cluster::{ApplyPolicy, ClaimLists, Error, Foreseen, PlannedChange, Record, Role};
+use barbless_cluster::{ApplyPolicy, ClaimLists, Error, Foreseen, PlannedChange, Record, Role, SuspendedRelease};
 use barbless_lifecycle::gate::{DataAtRisk, PlanFindings, guarded_writes};
 use barbless_package::failure::Failure;
 use barbless_package::hook::Trigger;
@@ -58,6 +58,10 @@ impl RemovalPreview {
         };
         let Some(plan) = plan else { return Ok(()) };
         self.notes.extend(plan.kept_data.warning().map(|it| it.message));
+        if plan.kept_data.volumes().next().is_some() {
+            let secret = SuspendedRelease::secret(&env.id);
+            self.notes.push(format!("{secret} keeps the generated values while these volumes may exist"));
+        }
         let retaining = plan.kept_data.retaining_sets.iter();
         self.notes.extend(
             retaining.map(|it| format!("{it} gets whenDeleted: Retain before it is deleted, so its PVCs stay")),
