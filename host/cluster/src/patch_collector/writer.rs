@@ -18,7 +18,7 @@ use barbless_release::release::rename::Obstacle;
 use serde_json::Value;
 
 use crate::former_marks::{is_written_by_hooks, rename_marks};
-use crate::limits::CONFLICT_RETRIES;
+use crate::limits::{CONFLICT_PAUSE, CONFLICT_RETRIES};
 use crate::patch_collector::{ObjectPrecheck, Performed};
 use crate::release::DataLossFinder;
 use crate::request::{Target, label};
@@ -179,17 +179,23 @@ impl HookWriter {
         after: &Value,
         jq: &dyn Jq,
     ) -> Option<Value> {
-        self.guards.managers.predecessor(&hook_manager(application), operation, before)?;
-        let mut taken_over = Box::pin(self.try_take_over(application, operation, before, after, jq)).await;
-        for _ in 0..CONFLICT_RETRIES {
-            if taken_over.is_some() {
-                break;
-            }
-            let live = self.cluster.get(&ObjectRef::of(after).ok()?).await.ok()?;
-            let live = live.filter(|it| it["metadata"]["uid"] == after["metadata"]["uid"])?;
-            taken_over = Box::pin(self.try_take_over(application, operation, &live, &live, jq)).await;
+        let shared = hook_manager(application);
+        self.guards.managers.predecessor(&shared, operation, before)?;
+        if let Some(taken_over) = Box::pin(self.try_take_over(application, operation, before, after, jq)).await {
+            return Some(taken_over);
         }
-        taken_over
+        let object = ObjectRef::of(after).ok()?;
+        for _ in 0..CONFLICT_RETRIES {
+            tokio::time::sleep(CONFLICT_PAUSE).await;
+            let Ok(live) = self.cluster.get(&object).await else { continue };
+            let live = live.filter(|it| it["metadata"]["uid"] == after["metadata"]["uid"])?;
+            self.guards.managers.predecessor(&shared, operation, &live)?;
+            if let Some(taken_over) = Box::pin(self.try_take_over(application, operation, &live, &live, jq)).await {
+                return Some(taken_over);
+            }
+        }
+        tracing::warn!(%application, %object, "cannot take over the fields of an earlier hook; the next apply tries again");
+        None
     }
 
     /// Moves the fields of an apply from a predecessor to the manager of the hook: the hook has them too, and the predecessor
