@@ -16,7 +16,7 @@ interface Props {
 }
 
 /** An object that the API server refuses now may be accepted once the objects before it are restored. */
-const isPossible = (plan: RollbackPlan) => !plan.problem || plan.review !== undefined;
+const isPossible = (plan: RollbackPlan) => plan.review !== undefined;
 
 function Plan({ plan }: { plan: RollbackPlan }) {
   const { problem, needsApproval, review, from, changes } = plan;
