@@ -1,9 +1,11 @@
 //! Random platforms in random schedules, against the ordering rules written down as plainly as can be.
 //!
-//! While a platform converges, steps fail, modules are switched, settings and values change, and the process is killed.
-//! [`Model`] checks each turn that the scheduler gives. Then the faults end but for one broken module, which must starve
-//! nobody; then that is mended, and all must be as wanted. `BARBLESS_SCHEDULE=N` repeats one schedule.
+//! While a platform converges, steps fail, modules are switched, settings and values change, and the process is killed. One
+//! module is missing from the directory. [`Model`] checks each turn that the scheduler gives. Then the faults end but for one
+//! broken module, which must starve nobody; then that is mended, and all must be as wanted. `BARBLESS_SCHEDULE=N` repeats one
+//! schedule.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use barbless_lifecycle::converge::{Found, Graph, Input, ModuleId, Output, Policy, QueueId, Task};
@@ -21,8 +23,12 @@ use super::simulation::{SchedulerSimulation, hook, module, requirement, watching
 const NAMES: [&str; 6] = ["d", "a", "f", "b", "e", "c"];
 const FUNCTIONAL: u32 = u32::MAX;
 
-/// By the place of their names in [`NAMES`].
-pub(super) struct Model(Vec<Known>);
+pub(super) struct Model {
+    /// By the place of their names in [`NAMES`].
+    known: Vec<Known>,
+    /// The missing modules that are disabled, as the scheduler has last been told.
+    may_be_purged: BTreeSet<String>,
+}
 
 #[derive(Default)]
 struct Known {
@@ -61,11 +67,11 @@ impl Model {
             lacks_crds: random.u8(..4) == 0,
             ..Known::default()
         });
-        Self(known.collect())
+        Self { known: known.collect(), may_be_purged: BTreeSet::new() }
     }
 
     fn modules(&self) -> Vec<Module> {
-        let modules = self.0.iter().zip(NAMES).map(|(known, name)| {
+        let modules = self.known.iter().zip(NAMES).map(|(known, name)| {
             let mut module =
                 Module { in_bundle: known.in_bundle, has_crds: known.lacks_crds, ..module(name, known.weight, &[]) };
             let requirements = &mut module.requirements.modules;
@@ -79,48 +85,51 @@ impl Model {
     }
 
     fn depends(&self, own: usize, other: usize) -> bool {
-        self.0[own].needs.iter().any(|(it, _)| *it == other)
+        self.known[own].needs.iter().any(|(it, _)| *it == other)
     }
 
     fn tier(&self, own: usize) -> u32 {
-        let needs = self.0[own].needs.iter().filter(|(other, _)| self.0[*other].enabled);
-        needs.map(|(other, _)| self.tier(*other)).fold(self.0[own].weight.unwrap_or(FUNCTIONAL), u32::max)
+        let needs = self.known[own].needs.iter().filter(|(other, _)| self.known[*other].enabled);
+        needs.map(|(other, _)| self.tier(*other)).fold(self.known[own].weight.unwrap_or(FUNCTIONAL), u32::max)
     }
 
     /// A module that has to run before it, and has not.
     fn awaited(&self, own: usize) -> Option<usize> {
-        let mut open = (0..self.0.len()).filter(|other| self.0[*other].enabled && !self.0[*other].done);
+        let mut open = (0..self.known.len()).filter(|other| self.known[*other].enabled && !self.known[*other].done);
         open.find(|other| self.depends(own, *other) || self.tier(*other) < self.tier(own))
     }
 
     fn is_wanted(&self, own: usize, simulation: &mut SchedulerSimulation) -> bool {
-        let required = (0..self.0.len())
-            .any(|other| self.0[other].needs.contains(&(own, true)) && self.is_wanted(other, simulation));
-        simulation.member(NAMES[own]).wish.enabled.unwrap_or(required || self.0[own].in_bundle)
+        let required = (0..self.known.len())
+            .any(|other| self.known[other].needs.contains(&(own, true)) && self.is_wanted(other, simulation));
+        simulation.member(NAMES[own]).wish.enabled.unwrap_or(required || self.known[own].in_bundle)
     }
 
     fn is_to_be_enabled(&self, own: usize, simulation: &mut SchedulerSimulation) -> bool {
         self.is_wanted(own, simulation)
             && simulation.member(NAMES[own]).wish.input.settings().get("off").is_none()
-            && self.0[own]
+            && self.known[own]
                 .needs
                 .iter()
                 .all(|(other, mandatory)| !mandatory || self.is_to_be_enabled(*other, simulation))
     }
 
     pub(super) fn restart(&mut self, graph: &Graph, present: &Found) {
-        for (known, name) in self.0.iter_mut().zip(NAMES) {
+        for (known, name) in self.known.iter_mut().zip(NAMES) {
             (known.turn, known.present) = (None, present.contains_key(&graph.id(name).unwrap()));
         }
     }
 
     pub(super) fn forget_turn(&mut self, graph: &Graph, id: ModuleId) {
-        self.0[place(graph, id).unwrap()].turn = None;
+        self.known[place(graph, id).unwrap()].turn = None;
     }
 
     pub(super) fn input(&mut self, graph: &Graph, input: &Input) {
+        if let Input::MissingDisabled(names) = input {
+            self.may_be_purged.clone_from(names);
+        }
         let Input::Signal(id, signal) = input else { return };
-        let Some(known) = place(graph, *id).map(|own| &mut self.0[own]) else { return };
+        let Some(known) = place(graph, *id).map(|own| &mut self.known[own]) else { return };
         let Signal::TurnEnded(ticket, answer) = signal else { return known.rests_until = Time(0) };
         match known.turn.take_if(|turn| turn.ticket == *ticket).filter(|_| *answer == Answer::Done).map(|it| it.order) {
             Some(Order::Run(_)) => known.done = true,
@@ -133,7 +142,7 @@ impl Model {
     pub(super) fn output(&mut self, graph: &Graph, output: &Output, now: Time) {
         match output {
             Output::Decided(platform) => {
-                for (known, name) in self.0.iter_mut().zip(NAMES) {
+                for (known, name) in self.known.iter_mut().zip(NAMES) {
                     (known.enabled, known.done) = (platform.modules.contains_key(name), false);
                 }
             }
@@ -141,14 +150,15 @@ impl Model {
                 let own = place(graph, *id).unwrap();
                 assert!(*queue != QueueId::MAIN || self.tier(own) != FUNCTIONAL, "a functional module in main");
                 if failure.is_some() {
-                    self.0[own].rests_until = now.after(Duration::from_secs(5));
+                    self.known[own].rests_until = now.after(Duration::from_secs(5));
                 }
             }
+            Output::Purge(_, name) => assert!(self.may_be_purged.contains(name), "{name} is purged, and not disabled"),
             Output::Tell(id, event) => match (place(graph, *id), &**event) {
                 (Some(own), Event::Turn(Some(turn))) => self.turn(own, turn, now),
-                (Some(own), Event::Turn(None)) => self.0[own].turn = None,
+                (Some(own), Event::Turn(None)) => self.known[own].turn = None,
                 (None, Event::Turn(Some(Turn { order: Order::Hook(stage, _), .. }))) => {
-                    for known in &mut self.0 {
+                    for known in &mut self.known {
                         if *stage == Stage::AfterAll {
                             assert!(known.done || !known.enabled, "afterAll before a module");
                         } else {
@@ -164,19 +174,22 @@ impl Model {
     }
 
     fn turn(&mut self, own: usize, turn: &Turn, now: Time) {
-        assert!(self.0[own].turn.replace(turn.clone()).is_none(), "two turns at once");
-        assert!(self.0[own].rests_until <= now, "no back-off");
-        let mut leaving = (0..self.0.len()).filter(|other| self.0[*other].present && !self.0[*other].enabled);
+        assert!(self.known[own].turn.replace(turn.clone()).is_none(), "two turns at once");
+        assert!(self.known[own].rests_until <= now, "no back-off");
+        let mut leaving =
+            (0..self.known.len()).filter(|other| self.known[*other].present && !self.known[*other].enabled);
         match turn.order {
             Order::Run(_) => {
-                assert!(self.0[own].enabled && !self.0[own].lacks_crds, "it may not run");
-                assert!(self.0[own].needs.iter().all(|(other, mandatory)| !mandatory || self.0[*other].enabled));
+                assert!(self.known[own].enabled && !self.known[own].lacks_crds, "it may not run");
+                assert!(
+                    self.known[own].needs.iter().all(|(other, mandatory)| !mandatory || self.known[*other].enabled)
+                );
                 assert_eq!(self.awaited(own), None, "{own} runs too early");
                 assert_eq!(leaving.next(), None, "a run before a deletion");
-                self.0[own].present = true;
+                self.known[own].present = true;
             }
             Order::Delete => {
-                assert!(!self.0[own].enabled && self.0[own].may_go, "an enabled module is deleted");
+                assert!(!self.known[own].enabled && self.known[own].may_go, "an enabled module is deleted");
                 assert_eq!(leaving.find(|other| self.depends(*other, own)), None, "{own} goes before its dependant");
             }
             _ => {}
@@ -186,8 +199,8 @@ impl Model {
 
 fn note_who_may_go(simulation: &mut SchedulerSimulation) {
     let mut model = simulation.model.take().unwrap();
-    for own in 0..model.0.len() {
-        model.0[own].may_go |= !model.is_to_be_enabled(own, simulation);
+    for own in 0..model.known.len() {
+        model.known[own].may_go |= !model.is_to_be_enabled(own, simulation);
     }
     simulation.model = Some(model);
 }
@@ -195,7 +208,7 @@ fn note_who_may_go(simulation: &mut SchedulerSimulation) {
 fn disturb(simulation: &mut SchedulerSimulation, count: usize) {
     let name = NAMES[..count].get(simulation.random.usize(..=count)).unwrap_or(&"global");
     let number = simulation.random.u32(..);
-    match simulation.random.u8(..11) {
+    match simulation.random.u8(..12) {
         0..3 => simulation.wish(name, |it| it.enabled = [None, Some(true), Some(false)][number as usize % 3]),
         3 => simulation.wish(name, |it| it.input.spec.settings = Some(json!({"number": number}))),
         4 => simulation.wish(name, |it| it.input.spec.settings = Some(json!({"off": number}))),
@@ -207,6 +220,7 @@ fn disturb(simulation: &mut SchedulerSimulation, count: usize) {
         7 => simulation.restart(),
         8 => simulation.member(name).hangs = Some("apply"),
         9 if *name != "global" => simulation.update(name),
+        10 => simulation.toggle_missing(),
         _ => simulation.jump(simulation.now.after(Duration::from_secs(u64::from(number % 12)))),
     }
 }
@@ -215,7 +229,7 @@ fn schedule(seed: u64, loops: bool) {
     use Stage::{AfterAll, AfterDeleteHelm, AfterHelm, BeforeAll, BeforeDeleteHelm, BeforeHelm, OnStartup};
     let mut random = fastrand::Rng::with_seed(seed);
     let model = Model::random(&mut random);
-    let count = model.0.len();
+    let count = model.known.len();
     // Few queues, so that modules meet in them.
     let mut simulation = SchedulerSimulation::with(
         model.modules(),
@@ -251,7 +265,7 @@ fn schedule(seed: u64, loops: bool) {
     simulation.faults = 0;
     simulation.pass(70);
     let model = simulation.model.as_ref().unwrap();
-    for (own, known) in model.0.iter().enumerate() {
+    for (own, known) in model.known.iter().enumerate() {
         assert!(
             !known.enabled || known.done || own == broken || model.awaited(own).is_some(),
             "{own} starves: {:?}",
@@ -267,6 +281,7 @@ fn schedule(seed: u64, loops: bool) {
     simulation.members.iter_mut().for_each(|(_, member)| member.fails = None);
     simulation.pass(70);
     assert!(simulation.scheduler.is_idle(), "deadlock: {:?}", simulation.queues());
+    assert!(!(simulation.missing.is_disabled && simulation.missing.has_release), "a disabled module is not purged");
     let model = simulation.model.take().unwrap();
     for (own, name) in NAMES[..count].iter().enumerate() {
         let enabled = model.is_to_be_enabled(own, &mut simulation);

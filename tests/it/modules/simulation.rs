@@ -92,10 +92,24 @@ pub(super) struct Member {
     flying: Vec<Effect>,
 }
 
+/// The module `old`, which is missing from the directory.
+pub(super) struct MissingModule {
+    pub(super) has_release: bool,
+    /// Its ModuleConfig says so.
+    pub(super) is_disabled: bool,
+}
+
+impl MissingModule {
+    fn input(&self) -> Input {
+        Input::MissingDisabled(self.is_disabled.then(|| "old".to_owned()).into_iter().collect())
+    }
+}
+
 pub(super) struct SchedulerSimulation {
     pub(super) graph: Arc<Graph>,
     pub(super) scheduler: Scheduler,
     pub(super) members: Vec<(ModuleId, Member)>,
+    pub(super) missing: MissingModule,
     pub(super) random: fastrand::Rng,
     /// Of a hundred steps, so many fail.
     pub(super) faults: u32,
@@ -133,6 +147,7 @@ impl SchedulerSimulation {
             loops,
             graph,
             members,
+            missing: MissingModule { has_release: true, is_disabled: false },
             random: fastrand::Rng::with_seed(1),
             faults: 0,
             paused: true,
@@ -158,6 +173,7 @@ impl SchedulerSimulation {
         let present = present.map(|(id, it)| (*id, it.recorded.provides().map(|it| it.parse().unwrap()))).collect();
         self.scheduler = Scheduler::new(Arc::clone(&self.graph), self.policy, Platform::default(), &present);
         self.inputs = [Input::Specified(self.members.iter().map(|(id, it)| (*id, it.wish.clone())).collect())].into();
+        self.inputs.push_back(self.missing.input());
         (self.paused, self.provided) = (true, Provided::default());
         if let Some(model) = &mut self.model {
             model.restart(&self.graph, &present);
@@ -206,6 +222,11 @@ impl SchedulerSimulation {
         change(&mut self.member(name).wish);
         let wish = (self.graph.id(name).unwrap(), self.member(name).wish.clone());
         self.input(Input::Specified(vec![wish]));
+    }
+
+    pub(super) fn toggle_missing(&mut self) {
+        self.missing.is_disabled ^= true;
+        self.input(self.missing.input());
     }
 
     pub(super) fn input(&mut self, input: Input) {
@@ -289,9 +310,16 @@ impl SchedulerSimulation {
             match output {
                 Output::Tell(id, event) => self.member_of(id).inbox.push_back(*event),
                 Output::Discover(ticket) => {
-                    self.input(Input::Discovered(ticket, Ok(vec!["global".to_owned(), "old".to_owned()])))
+                    let releases = ["global"].into_iter().chain(self.missing.has_release.then_some("old"));
+                    self.input(Input::Discovered(ticket, Ok(releases.map(str::to_owned).collect())));
                 }
-                Output::Purge(ticket, _) => self.input(Input::Purged(ticket, Ok(()))),
+                Output::Purge(ticket, _) if self.random.u32(..100) < self.faults => {
+                    self.input(Input::Purged(ticket, Err(Failure::new("AsAsked", "purge"))));
+                }
+                Output::Purge(ticket, _) => {
+                    self.missing.has_release = false;
+                    self.input(Input::Purged(ticket, Ok(())));
+                }
                 Output::Provide(provided) => self.provided = provided,
                 Output::Pause(paused) => self.paused = paused,
                 Output::Ended(queue, task, failure) if self.model.is_none() => {
