@@ -79,6 +79,11 @@ fn a_new_process_lets_no_controller_of_an_unfinished_upgrade_act_in_a_suspension
 }
 
 #[test]
+fn an_update_that_is_approved_late_has_its_job_in_the_next_window() {
+    assert_eq!(play(&quiet(&[Action::LateUpdate]), None).unwrap().jobs, ["1 0 0 0", "1 10 0 0", "2 10 0 0"]);
+}
+
+#[test]
 fn maintenance_mode_starts_no_job() {
     use Action::{Maintain, Rollback, Tenant};
     assert_eq!(play(&quiet(&[Maintain]), AUTOMATIC).unwrap().jobs, ["1 0 0 0"]);

@@ -48,6 +48,11 @@ impl StoredApplication {
         before != self.spec
     }
 
+    /// The update policy selects a version, which leaves the generation as it is.
+    pub(super) fn select(&mut self, version: &str) {
+        version.clone_into(&mut self.spec.package_version);
+    }
+
     /// Writes the request of a command. Like a command, it first removes those of earlier ones.
     pub(super) fn request(&mut self, command: &CommandRequest, (name, value): (&str, String), stale: &str) {
         self.annotations.remove(stale);

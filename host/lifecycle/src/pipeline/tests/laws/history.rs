@@ -26,6 +26,8 @@ pub(super) enum Action {
     Suspend,
     /// Maintenance mode is turned on, and off again once the release has settled.
     Maintain,
+    /// An automatic update is selected in a window, and approved after its end.
+    LateUpdate,
     Delete,
     /// The first delete hook keeps failing. A hook changes a value, and then `deletionPolicy` becomes `Orphan`.
     DeleteAndKeep,
@@ -70,6 +72,7 @@ pub(super) fn any() -> impl Strategy<Value = Vec<Step>> {
         2 => Just(Action::DeleteObject),
         1 => Just(Action::Suspend),
         1 => Just(Action::Maintain),
+        1 => Just(Action::LateUpdate),
         1 => Just(Action::Delete),
         1 => Just(Action::DeleteAndKeep),
     ];

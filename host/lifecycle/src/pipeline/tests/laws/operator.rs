@@ -14,6 +14,7 @@ use crate::effect::{Effect, Work};
 use crate::event::{Answer, Event, Failure, Loaded};
 use crate::health::ApplicationHealth;
 use crate::pipeline::{App, step};
+use barbless_package::grant::approval::AWAITING_APPROVAL;
 use barbless_package::hook::controller::FinalizerWork;
 use barbless_package::hook::{Stage, Trigger};
 use barbless_package::identity::{Gvk, ObjectRef};
@@ -41,6 +42,8 @@ pub(super) struct Cluster {
     pub(super) unmet: Vec<String>,
     /// The hooks of this stage fail.
     pub(super) failing_stage: Option<Stage>,
+    /// This version cannot be loaded until it is approved.
+    pub(super) unapproved: Option<&'static str>,
     pub(super) orders: Orders,
     /// The first law that an effect has broken, and how.
     pub(super) broken: Option<(Law, &'static str)>,
@@ -261,6 +264,9 @@ impl Operator {
     fn perform(&mut self, cluster: &mut Cluster, effect: &Work, intent: &Intent) -> Answer {
         let release = &mut cluster.release;
         match effect {
+            Work::Load { version } if cluster.unapproved == Some(version) => {
+                Answer::Failed(Failure::new(AWAITING_APPROVAL, "it requests more"))
+            }
             Work::Load { version } => {
                 let loaded = Loaded {
                     version: version.clone(),

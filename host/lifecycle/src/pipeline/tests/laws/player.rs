@@ -19,6 +19,8 @@ use barbless_package::request::{RETRY, ROLLBACK_TO, ROTATE_SECRETS, UPGRADE};
 use barbless_release::application::CommandRequest;
 use barbless_release::approval::APPROVE_DELETION;
 
+mod updates;
+
 /// One attempt that runs into its deadline, and the backoff after one failure. A restart does not extend it.
 const CHANGE_MAX: Duration = Duration::from_secs(TIMEOUT_SECONDS + 45);
 /// How long the effects of a paused application may take to end.
@@ -90,6 +92,7 @@ pub(super) fn play(steps: &[Step], helm_hooks: Option<HelmHookMode>) -> Result<O
         tenant: 0,
         unmet: Vec::new(),
         failing_stage: None,
+        unapproved: None,
         orders: Orders::default(),
         broken: None,
     };
@@ -156,6 +159,7 @@ impl Player {
             Action::DeleteObject => self.cluster.release.lacks_object = true,
             Action::Suspend => self.suspend(noise)?,
             Action::Maintain => self.maintain(noise)?,
+            Action::LateUpdate => self.update_late(number, noise)?,
             Action::Delete => application.is_deleting = true,
             Action::DeleteAndKeep => self.delete_and_keep(noise)?,
         }
