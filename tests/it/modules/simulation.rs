@@ -414,7 +414,7 @@ impl SchedulerSimulation {
                 Answer::Requirements(vec!["not beside that".to_owned()])
             }
             (_, Work::Render { .. }) => Answer::Rendered(
-                Box::new(Rendered { digest: String::new(), released: None, missing: 0 }),
+                Box::new(Rendered { digest: String::new(), released: None, missing: 0, is_withheld: false }),
                 Default::default(),
             ),
             (_, Work::PersistSuspension { step }) => {

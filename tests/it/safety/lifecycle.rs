@@ -77,7 +77,7 @@ async fn leaving_maintenance_restores_edits_once() {
 }
 
 #[tokio::test]
-async fn maintenance_keeps_a_rollback_unless_settings_change() {
+async fn maintenance_keeps_a_rollback_even_if_settings_change() {
     let (env, operator) = installed().await;
     env.change("web", json!({"settings": {"word": "bad"}})).await;
     settles(&env, "bad", false).await;
@@ -88,7 +88,14 @@ async fn maintenance_keeps_a_rollback_unless_settings_change() {
     let _operator = leave_with_failure_and_restart(&env, operator).await;
     settles(&env, "hello", false).await;
     env.change("web", json!({"maintenance": MAINTENANCE, "settings": {"word": "fixed"}})).await;
-    settles(&env, "fixed", true).await;
+    env.wait_for_application("web", "waiting", |it| {
+        it["status"]["change"]["phase"] == "Waiting"
+            && it["status"]["change"]["generation"] == it["metadata"]["generation"]
+    })
+    .await;
+    assert_eq!(env.config_map("web-config").await["data"]["word"], "hello");
+    env.change("web", json!({"maintenance": null})).await;
+    settles(&env, "fixed", false).await;
 }
 
 #[tokio::test]

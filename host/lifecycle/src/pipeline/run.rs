@@ -29,6 +29,9 @@ impl Needed {
             let differs = rendered.missing > 0 || last.maintenance != maintenance;
             return if differs { Self::Restore(last.revision) } else { Self::Nothing };
         }
+        if rendered.is_withheld {
+            return Self::Nothing;
+        }
         let differs = !last.deployed || last.maintenance || last.digest != rendered.digest || rendered.missing > 0;
         if maintenance || differs { Self::Apply } else { Self::Nothing }
     }

@@ -149,7 +149,12 @@ impl World {
             Work::RunHook { .. } => Answer::HookRan { values_changed: false },
             Work::KeepFinalizers { work } => Answer::of_finalizers(work),
             Work::Render { maintenance, .. } => Answer::Rendered(
-                Box::new(Rendered { digest: self.digest.clone(), released: self.released.clone(), missing: 0 }),
+                Box::new(Rendered {
+                    digest: self.digest.clone(),
+                    released: self.released.clone(),
+                    missing: 0,
+                    is_withheld: false,
+                }),
                 RenderedPlan::new(std::sync::Arc::new(*maintenance)),
             ),
             Work::Apply(plan) => {

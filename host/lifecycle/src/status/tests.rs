@@ -81,7 +81,12 @@ impl Scene {
             Work::CheckRequirements => Answer::Requirements(vec![]),
             Work::RunHook { .. } => Answer::HookRan { values_changed: false },
             Work::Render { maintenance, .. } => Answer::Rendered(
-                Box::new(Rendered { digest: digest(), released: self.released.clone(), missing: 0 }),
+                Box::new(Rendered {
+                    digest: digest(),
+                    released: self.released.clone(),
+                    missing: 0,
+                    is_withheld: false,
+                }),
                 RenderedPlan::new(std::sync::Arc::new(*maintenance)),
             ),
             Work::PersistSuspension { step } => Answer::Persisted(*step),
@@ -173,7 +178,10 @@ fn is_render(effect: &Work) -> bool {
     matches!(effect, Work::Render { .. })
 }
 fn rendered() -> Answer {
-    Answer::Rendered(Box::new(Rendered { digest: "other".into(), released: None, missing: 0 }), Default::default())
+    Answer::Rendered(
+        Box::new(Rendered { digest: "other".into(), released: None, missing: 0, is_withheld: false }),
+        Default::default(),
+    )
 }
 
 fn settings_changed() -> Event {

@@ -129,6 +129,23 @@ pub fn of_render(
     }
 }
 
+/// Whether a revision with this cause has to wait for the end of maintenance mode. The mode lets no change of a deployed
+/// release begin. It only adds its label, and lets the change of the last attempt go on.
+#[must_use]
+pub fn is_withheld(
+    intent: &Intent,
+    history: &[StoredRevision<'_>],
+    identity_of: impl Fn(usize) -> Option<ReleaseIdentity>,
+    next: &NextRevision<'_>,
+    cause: RevisionCause,
+) -> bool {
+    let is_change = next.maintenance && cause != RevisionCause::Maintenance && intent.mode != ReconcileMode::Once;
+    let Some(deployed) = deployed_index(history).filter(|_| is_change) else { return false };
+    let attempt = (deployed + 1..history.len()).next_back().and_then(identity_of).and_then(|it| it.revision.basis);
+    let request = next.identity.revision.change.as_ref().map(|it| ReleaseRequest::of_revision(intent, it));
+    !request.zip(attempt).is_some_and(|(request, attempt)| request.has_decided(&attempt.request))
+}
+
 /// The cause of a revision that applies stored objects. Without a request, it applies a frozen rollback again.
 #[must_use]
 pub fn of_rollback(intent: &Intent, history: &[StoredRevision<'_>], maintenance: bool) -> RevisionCause {

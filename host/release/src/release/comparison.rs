@@ -12,6 +12,9 @@ pub struct Rendered {
     pub released: Option<Released>,
     /// Objects of that release that are not in the cluster.
     pub missing: u32,
+    /// Whether maintenance mode keeps its revision from being made.
+    #[serde(default)]
+    pub is_withheld: bool,
 }
 
 /// The last revision of the release.

@@ -76,6 +76,8 @@ pub struct Planned {
     pub(crate) maintenance_rules: Vec<conflict::Rule>,
     /// Why its revision is made.
     pub(crate) cause: RevisionCause,
+    /// Whether it waits for the end of maintenance mode.
+    pub(super) is_withheld: bool,
     /// Why it is not applied until somebody requests an upgrade.
     pub(super) missing_request: Option<Failure>,
     pub(super) retries: Retries,
@@ -225,6 +227,7 @@ impl Planned {
             digest: self.plan.digest.clone(),
             released: self.released.clone(),
             missing: u32::try_from(self.missing.len() + self.recreated_claims.len()).unwrap_or(u32::MAX),
+            is_withheld: self.is_withheld,
         }
     }
 }

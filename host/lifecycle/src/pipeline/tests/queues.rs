@@ -56,7 +56,7 @@ impl Line {
                     }),
                     Work::CheckRequirements => Answer::Requirements(vec![]),
                     Work::Render { .. } => Answer::Rendered(
-                        Box::new(Rendered { digest: "d".to_owned(), released: None, missing: 0 }),
+                        Box::new(Rendered { digest: "d".to_owned(), released: None, missing: 0, is_withheld: false }),
                         Default::default(),
                     ),
                     _ => Answer::Done,

@@ -65,7 +65,8 @@ fn what_is_missing_after_a_rollback_comes_back_as_it_was() {
         world.answer();
     }
     let (ticket, _) = world.flying.pop_first().unwrap();
-    let rendered = Rendered { digest: world.digest.clone(), released: world.released.clone(), missing: 1 };
+    let rendered =
+        Rendered { digest: world.digest.clone(), released: world.released.clone(), missing: 1, is_withheld: false };
     world.send(Event::Answered(ticket, Answer::Rendered(Box::new(rendered), Default::default())));
     let restored = world.flying.values().any(|effect| matches!(effect, Work::Rollback { revision: 2 }));
     assert!(restored, "the objects of the last revision: {:?}", world.flying);

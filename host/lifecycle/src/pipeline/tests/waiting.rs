@@ -14,7 +14,12 @@ fn run(world: &mut World, waiting: &str, missing: u32) -> Vec<String> {
             }
             Work::RepairDeployed { .. } => Answer::Corrected(Correction::Applied(Vec::new())),
             Work::Render { .. } => Answer::Rendered(
-                Box::new(Rendered { digest: world.digest.clone(), released: world.released.clone(), missing }),
+                Box::new(Rendered {
+                    digest: world.digest.clone(),
+                    released: world.released.clone(),
+                    missing,
+                    is_withheld: false,
+                }),
                 Default::default(),
             ),
             effect => world.answer_of(effect),

@@ -32,12 +32,44 @@ fn stored(letters: &str, status: ReleaseStatus) -> StoredRevision<'_> {
 }
 
 fn cause(deployed: &str, failed: Option<(&str, RevisionCause)>, next: &str, due: Option<Due>) -> RevisionCause {
+    decide(deployed, failed, next, due).0
+}
+
+/// The cause, and whether the revision is withheld.
+fn decide(
+    deployed: &str,
+    failed: Option<(&str, RevisionCause)>,
+    next: &str,
+    due: Option<Due>,
+) -> (RevisionCause, bool) {
     let mut history = vec![stored(deployed, ReleaseStatus::Deployed)];
     history.extend(failed.map(|(letters, _)| stored(letters, ReleaseStatus::Failed)));
     let identities = [Some((deployed, Request)), failed].map(|it| it.map(|(letters, cause)| identity(letters, cause)));
     let next =
         NextRevision { identity: &identity(next, Request), digest: &next[2..], maintenance: next.len() > 3, due };
-    of_render(&Intent::default(), &history, |index| identities[index].clone(), &next)
+    let identity_of = |index: usize| identities[index].clone();
+    let cause = of_render(&Intent::default(), &history, identity_of, &next);
+    (cause, is_withheld(&Intent::default(), &history, identity_of, &next, cause))
+}
+
+#[test]
+fn maintenance_mode_lets_no_change_begin() {
+    for (failed, next, expected) in [
+        (None, "bbb", false),
+        (None, "aaam", false),
+        (None, "abbm", false),
+        (None, "bbbm", true),
+        (Some(("aaam", Maintenance)), "aaam", false),
+        (Some(("aaam", Maintenance)), "bbbm", true),
+        (Some(("bbb", Request)), "bbbm", false),
+        (Some(("bbbm", Request)), "bbbm", false),
+        (Some(("bbb", Request)), "cccm", true),
+        (Some(("bbbm", Request)), "cccm", true),
+        (Some(("bbb", Request)), "aaam", true),
+    ] {
+        assert_eq!(decide("aaa", failed, next, None).1, expected, "{next} after {failed:?}");
+    }
+    assert!(decide("aaa", None, "aabm", Some(Due::Renewal)).1);
 }
 
 #[test]

@@ -42,7 +42,7 @@ fn without_an_operator_other_input_makes_a_revision_of_the_same_objects() {
     let standing = |version, wanted: Value, is_held_rollback| {
         let recorded = RecordedInput { version, settings: &settings, attachments: Vec::new(), is_held_rollback };
         let released = Some(compared_once(released("same", false), &recorded, &source(), &wanted));
-        Standing::of(&comparison::Rendered { digest: "same".to_owned(), released, missing: 0 })
+        Standing::of(&comparison::Rendered { digest: "same".to_owned(), released, missing: 0, is_withheld: false })
     };
     assert_eq!(standing("1.0.0", json!({"a": 1}), false), Standing::Unchanged);
     assert_eq!(standing("1.0.0", json!({"a": 2}), false), Standing::Changed);

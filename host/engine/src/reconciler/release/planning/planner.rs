@@ -222,6 +222,7 @@ impl Planner<'_> {
         let due = is_request.then_some(Due::Request).or(rendered.is_renewal_due.then_some(Due::Renewal));
         let next = NextRevision { identity: &identity, digest: &digest, maintenance, due };
         let cause = cause::of_render(intent, &stored, |index| history[index].identity(), &next);
+        let is_withheld = cause::is_withheld(intent, &stored, |index| history[index].identity(), &next, cause);
         let hook_policy = HelmHookPolicy::of(intent, identity.hooks.helm_hook_defaults);
         // In maintenance mode, such a revision only adds the label.
         let missing_request =
@@ -281,6 +282,7 @@ impl Planner<'_> {
             chart_values: rendered.chart_values,
             maintenance_rules,
             cause,
+            is_withheld,
             released,
             several_deployed: history.iter().filter(|it| it.status == ReleaseStatus::Deployed).count() > 1,
             plan,

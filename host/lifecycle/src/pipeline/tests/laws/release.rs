@@ -184,12 +184,14 @@ impl Release {
             maintenance,
             due: is_requested.then_some(Due::Request),
         };
-        let cause = cause::of_render(intent, &self.stored(), |it| Some(self.records[it].identity.clone()), &next);
+        let identity_of = |index: usize| Some(self.records[index].identity.clone());
+        let cause = cause::of_render(intent, &self.stored(), identity_of, &next);
+        let is_withheld = cause::is_withheld(intent, &self.stored(), identity_of, &next, cause);
         let released = self.compared(intent, &digest, maintenance);
         let released = released.map(|it| if is_requested { revision::outdated(it) } else { it });
         (
             Plan { objects, maintenance, identity, cause },
-            Rendered { digest, released, missing: self.lacks_object.into() },
+            Rendered { digest, released, missing: self.lacks_object.into(), is_withheld },
         )
     }
 
