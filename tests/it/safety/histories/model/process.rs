@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use axum::body::{Body, to_bytes};
 use axum::extract::Request;
-use axum::http::Method;
+use axum::http::{Method, StatusCode};
+use axum::response::IntoResponse as _;
 use barbless::cli::{Cli, Command};
 use barbless_cluster::Cluster;
 use barbless_devcluster::{Fault, Gate};
@@ -17,7 +18,7 @@ use barbless_operator::shared::Shared;
 use barbless_package::identity::ApplicationId;
 use barbless_sandbox::Sandbox;
 use clap::Parser as _;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::sync::{OwnedRwLockWriteGuard, RwLock};
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
@@ -68,6 +69,9 @@ struct Running {
     task: AbortOnDropHandle<Result<(), Report>>,
 }
 
+/// Returns the status with which the API server refuses a request.
+type Refusal = Box<dyn FnMut(&Request) -> Option<StatusCode> + Send>;
+
 /// Records the operator's writes, and can delay them.
 #[derive(Clone, Default)]
 struct Recorder {
@@ -75,6 +79,7 @@ struct Recorder {
     write_lock: Arc<RwLock<()>>,
     /// Each write of the running operator holds a read lock until it has its response.
     unanswered: Arc<RwLock<()>>,
+    refusal: Arc<Mutex<Option<Refusal>>>,
 }
 
 impl Recorder {
@@ -82,7 +87,14 @@ impl Recorder {
         let writes = Arc::clone(&self.writes);
         let lock = Arc::clone(&self.write_lock);
         let unanswered = Arc::clone(&self.unanswered);
+        let refusal = Arc::clone(&self.refusal);
         axum::Router::new().fallback(move |request: Request| async move {
+            let refused = refusal.lock().unwrap().as_mut().and_then(|refusal| refusal(&request));
+            if let Some(code) = refused {
+                let reason = code.canonical_reason();
+                let status = json!({"kind": "Status", "status": "Failure", "reason": reason, "code": code.as_u16()});
+                return (code, axum::Json(status)).into_response();
+            }
             let is_dry_run = request.uri().query().is_some_and(|query| query.contains("dryRun"));
             if request.method() == Method::GET || is_dry_run || request.uri().path().contains("/leases") {
                 return api.oneshot(request).await.unwrap();
@@ -183,6 +195,11 @@ impl ModelOperator {
         let gate = &self.running.as_ref().unwrap().gate;
         gate.heal();
         fault.into_iter().for_each(|fault| gate.inject(fault));
+    }
+
+    /// Unlike a fault, this selects its requests, and also holds for the operators that follow.
+    pub(super) fn refuse(&self, refusal: impl FnMut(&Request) -> Option<StatusCode> + Send + 'static) {
+        *self.recorder.refusal.lock().unwrap() = Some(Box::new(refusal));
     }
 
     /// Delays the operator's writes until the result is dropped. Reads pass: the clock stands still during a `lookup`.

@@ -4,10 +4,10 @@ use barbless_release::release::hook_policy::HelmHookMode;
 
 use super::super::runner::{Log, in_parallel};
 use super::package::{self, Flavor};
-use super::steps::{Accident, Action, Complication, Interference, Noise, Remains, Rotation, Script};
+use super::steps::{Accident, Action, Complication, Interference, Noise, Onset, Remains, Rotation, Script};
 use super::{play, play_or_panic};
 
-const ACCIDENTS: [(Accident, &[&str]); 35] = [
+const ACCIDENTS: [(Accident, &[&str]); 41] = [
     (Accident::DuringMigration(Interference::DeleteSecret), &["1 1 0"]),
     (Accident::DuringMigration(Interference::DeleteSecretAndChangeMore), &["1 1 0", "1 2 0"]),
     (Accident::DuringMigration(Interference::EditPassword), &["1 1 0"]),
@@ -41,12 +41,18 @@ const ACCIDENTS: [(Accident, &[&str]); 35] = [
     (Accident::RefusedRollbackMeetsForcedUpgrade, &["1 1 0"]),
     (Accident::Reinstallation(Remains::Claims), &["1 0 0", "1 1 0"]),
     (Accident::Reinstallation(Remains::RetainedVolume), &["1 0 0", "1 1 0"]),
+    (Accident::Reinstallation(Remains::UnreadableVolume), &["1 0 0", "1 1 0"]),
+    (Accident::RefusedRollbackMeetsConfirmedUpgrade, &["1 2 0"]),
+    (Accident::SettingChangesInMaintenance(Onset::WhileSettled), &["1 2 0"]),
+    (Accident::SettingChangesInMaintenance(Onset::WithTheChange), &["1 2 0"]),
+    (Accident::SettingChangesInMaintenance(Onset::AfterFailedMigration), &["1 1 0", "1 2 0"]),
+    (Accident::SettingChangesInMaintenance(Onset::WhilePodsStart), &["1 99 0", "1 2 0"]),
     (Accident::RecordKeyIsLost, &["1 1 0"]),
     (Accident::MaintenanceBeginsDuringMigration, &["1 1 0"]),
 ];
 
 /// A hook changes a value during each.
-const WITH_HOOKS: [(Action, &[&str]); 11] = [
+const WITH_HOOKS: [(Action, &[&str]); 12] = [
     (Action::Accident(Accident::RollbackMeetsEditedPassword, 1), &["1 1 0", "1 0 0", "1 2 1"]),
     (Action::Accident(Accident::RollbackMeetsWaitingRotation(Rotation::Requested), 1), &["1 1 0", "1 0 0", "1 3 1"]),
     (Action::Accident(Accident::RollbackMeetsWaitingRotation(Rotation::Withdrawn), 1), &["1 1 0", "1 0 0", "1 3 1"]),
@@ -56,6 +62,7 @@ const WITH_HOOKS: [(Action, &[&str]); 11] = [
     (Action::Accident(Accident::UpgradeLacksHookValue, 1), &["2 2 1"]),
     (Action::Accident(Accident::OrphanIsSetInTime, 1), &["1 1 1"]),
     (Action::Accident(Accident::HookMovesPassword, 1), &["1 1 0", "1 2 1"]),
+    (Action::Accident(Accident::HookTakesOverFields, 1), &["1 1 0", "1 2 1"]),
     (Action::UninstallWith(Complication::LateOrphan), &["1 0 0"]),
     (Action::UninstallWith(Complication::FailedUpgrade), &["1 1 0", "1 0 0"]),
 ];

@@ -20,7 +20,8 @@ pub(super) enum Flavor {
     /// The runs of a further watch have a valid operation, and one that is malformed, not granted, too large or on a foreign object.
     /// A last watch always answers "not yet". A controller with a finalizer keeps a ledger of orders.
     /// The value of a hook that differs in each version keeps an object. That hook and a delete hook fail on request.
-    /// On request, a hook writes a Secret with a password that it keeps at the path of a setting.
+    /// On request, a hook writes a Secret with a password that it keeps at the path of a setting. Another applies a ConfigMap
+    /// with the key that a setting names.
     WithHooks,
 }
 
@@ -130,6 +131,10 @@ hook("vault", { beforeHelm: 2 }, ({ values, patches }) => {
   values.set(path, password);
   patches.apply({ apiVersion: "v1", kind: "Secret", metadata: { name: "vault" }, stringData: { password } });
 });
+hook("badge", { beforeHelm: 3 }, ({ values, patches }) => {
+  const key = values.get("/badge");
+  if (key) patches.apply({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "badge" }, data: { [key]: "yes" } });
+});
 hook("backup", { actions: [{ name: "backup" }] }, (ctx) => {
   const template = { spec: { restartPolicy: "Never", containers: [{ name: "main", image: "dump" }] } };
   ctx.runJob({ apiVersion: "batch/v1", kind: "Job", metadata: { name: "backup" }, spec: { template, suspend: true } });
@@ -179,7 +184,7 @@ pub(super) fn permissions() -> serde_json::Value {
         {"apiGroups": [""], "kinds": ["Secret", "ConfigMap", "PersistentVolumeClaim"], "verbs": ["watch"]},
         {"apiGroups": [""], "kinds": ["Secret"], "verbs": ["apply"], "names": ["vault"]},
         {"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["patch"]},
-        {"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["apply"], "names": ["receipt"]},
+        {"apiGroups": [""], "kinds": ["ConfigMap"], "verbs": ["apply"], "names": ["receipt", "badge"]},
         {"apiGroups": ["batch"], "kinds": ["Job"], "verbs": ["create", "watch"]},
         {"apiGroups": ["example.com"], "kinds": ["Basket"], "verbs": ["watch"]},
         {"apiGroups": ["apiextensions.k8s.io"], "kinds": ["CustomResourceDefinition"], "verbs": ["apply"], "cluster": true},

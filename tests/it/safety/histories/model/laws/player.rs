@@ -27,6 +27,8 @@ use crate::support::condition;
 
 mod accidents;
 mod deletions;
+mod fields;
+mod maintenance;
 mod migrations;
 mod passwords;
 mod rollbacks;

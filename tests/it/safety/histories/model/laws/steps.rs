@@ -136,6 +136,23 @@ pub(super) enum Accident {
     RecordKeyIsLost,
     /// A command has requested the change. The mode ends again once that has succeeded.
     MaintenanceBeginsDuringMigration,
+    /// The change is withheld until the mode ends.
+    SettingChangesInMaintenance(Onset),
+    /// A rollback command overwrites the confirmed plan of an upgrade that would exceed it. It needs a plain chart.
+    RefusedRollbackMeetsConfirmedUpgrade,
+    /// Somebody else writes the object meanwhile. It needs hooks.
+    HookTakesOverFields,
+}
+
+/// When maintenance mode begins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Onset {
+    WhileSettled,
+    WithTheChange,
+    /// It needs the defaults for Helm hooks, and no automatic rollback.
+    AfterFailedMigration,
+    /// It needs no automatic rollback.
+    WhilePodsStart,
 }
 
 /// What a reinstallation finds.
@@ -144,6 +161,8 @@ pub(super) enum Remains {
     /// The templates refuse them without their Secret.
     Claims,
     RetainedVolume,
+    /// The same, and the operator may not read it.
+    UnreadableVolume,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -52,6 +52,14 @@ hook("generate", { beforeHelm: 10 }, (ctx) => {
   ctx.values.set("/isGenerated", true);
 });"#;
 
+/// It keeps a password at `PATH`, and writes its Secret itself.
+const VAULT_SCRIPT: &str = r#"import { hook } from "barbless";
+hook("keep", { beforeHelm: 5 }, ({ values, patches }) => {
+  const value = values.get("PATH") ?? crypto.randomUUID();
+  values.set("PATH", value);
+  patches.apply({ apiVersion: "v1", kind: "Secret", metadata: { name: "vault" }, stringData: { value } });
+});"#;
+
 const SETS_MODE: &str = "ctx.values.set('/mode', 'debug'); \
     ctx.patches.createOrUpdate({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'stamp' }, data: { mode: 'debug' } });";
 
@@ -358,6 +366,8 @@ pub(super) struct Desired {
     pub(super) password_script: Option<&'static str>,
     /// Whether a setting overrides that password.
     pub(super) has_given_login: bool,
+    /// Where [`VAULT_SCRIPT`] keeps its password, if it is attached.
+    pub(super) vault_path: Option<&'static str>,
     pub(super) mode_script: Option<ModeScript>,
     pub(super) has_delete_hook: bool,
     pub(super) has_revision_hooks: bool,
@@ -459,7 +469,12 @@ impl Desired {
             json!({"name": "editor", "script": EDIT_SCRIPT, "fileName": "editor.js", "imports": imports})
         });
         let component = self.has_component.then(component::entry);
-        let hooks = Vec::from_iter([password, mode, cleanup, revisions, editor, component].into_iter().flatten());
+        let vault = self.vault_path.map(|path| {
+            let permission = json!({"apiGroups": [""], "kinds": ["Secret"], "verbs": ["apply"], "names": ["vault"]});
+            json!({"name": "vault", "script": VAULT_SCRIPT.replace("PATH", path), "permissions": [permission]})
+        });
+        let hooks =
+            Vec::from_iter([password, vault, mode, cleanup, revisions, editor, component].into_iter().flatten());
         let resizes = matches!(self.mistake, Some(Mistake::ResizeWithBadPatch | Mistake::ResizeNeighbour));
         let is_replaced = |it: &&Extension| resizes && **it == Extension::ResizeVolumes;
         let mut extensions = Vec::from_iter(self.extensions.iter().filter(|it| !is_replaced(it)).map(|it| it.entry()));
@@ -556,6 +571,7 @@ impl Desired {
             ("state-db-0", json!({"size": size})),
         ];
         objects.extend(self.is_scaled.then(|| ("state-db-1", json!({"size": size}))));
+        objects.extend(self.vault_path.map(|_| ("vault", generated.clone())));
         objects.extend(self.has(Extension::WebhookCertificate).then_some(("certificate", generated)));
         objects.extend(self.has(Extension::IngressToHttpRoute).then(|| (ROUTE, json!({"hostnames": ["shop.test"]}))));
         objects.extend((!self.omits_shared).then(|| (SHARED, json!({"user": "app"}))));

@@ -78,6 +78,9 @@ impl<'a> History<'a> {
             Box::pin(self.fail_installation()).await?;
         }
         Box::pin(self.install(begins_in_git)).await?;
+        if self.owner == Owner::CommandLine {
+            Box::pin(self.move_hook_password(seed)).await?;
+        }
         for step in steps::draw(&mut self.rng, seed) {
             self.env.log.lines.push(format!("{step:?}, applied by {:?}", self.owner));
             self.env.approved = None;

@@ -73,7 +73,8 @@ pub(super) enum Step {
     HelmTakesObject,
     /// A tenant adds a patch, and an administrator upgrades while it waits for approval.
     TenantPatch,
-    /// A tenant creates and deletes an Application with the name of a release that has no operator.
+    /// A tenant creates and deletes an Application with the name of a release that has no operator, and asks for its
+    /// adoption without consent.
     TenantApplication,
     Restart,
     /// Hands the release to the operator with its values, and then replaces them.

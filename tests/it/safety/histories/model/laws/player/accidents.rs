@@ -150,6 +150,13 @@ impl Player<'_> {
             Accident::RefusedRollbackMeetsForcedUpgrade => Box::pin(self.refuse_rollback_command(word, noise)).await?,
             Accident::Reinstallation(remains) => Box::pin(self.reinstall(remains, word, noise)).await?,
             Accident::MaintenanceBeginsDuringMigration => Box::pin(self.maintain_during_migration(word, noise)).await?,
+            Accident::SettingChangesInMaintenance(onset) => {
+                Box::pin(self.change_in_maintenance(onset, word, noise)).await?
+            }
+            Accident::RefusedRollbackMeetsConfirmedUpgrade => {
+                Box::pin(self.overwrite_confirmation(word, noise)).await?
+            }
+            Accident::HookTakesOverFields => Box::pin(self.take_over_fields(word, noise)).await?,
             Accident::RecordKeyIsLost => Box::pin(self.lose_record_key(next, noise)).await?,
         }
         Ok(())

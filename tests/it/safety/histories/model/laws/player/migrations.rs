@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use barbless_package::request::{ROTATE_SECRETS, UPGRADE};
+use barbless_package::request::ROTATE_SECRETS;
 use serde_json::json;
 
 use super::super::super::runner::Violation;
@@ -39,18 +39,6 @@ impl Player<'_> {
         if self.cluster.send("PATCH", WORKER, &end).await.is_null() {
             return Err(Violation::new(NOISE, "a running Job was cut off"));
         }
-        Ok(())
-    }
-
-    pub(super) async fn maintain_during_migration(&mut self, word: u8, noise: Noise) -> Result<(), Violation> {
-        self.spec.word = word;
-        self.outcome.expected = self.spec;
-        let settings = json!({"word": word.to_string()});
-        self.patch(json!({"metadata": {"annotations": {UPGRADE: "command"}}, "spec": {"settings": settings}})).await;
-        self.reach(Moment::Migration, STEP_MAX, noise).await?;
-        self.patch(json!({"spec": {"maintenance": "NoResourceReconciliation"}})).await;
-        self.reach(Moment::Current, STEP_MAX, noise).await?;
-        self.patch(json!({"spec": {"maintenance": null}})).await;
         Ok(())
     }
 

@@ -1,5 +1,6 @@
 //! Plays the accidents after which a release could get a new password for its old data.
 
+use axum::http::StatusCode;
 use serde_json::json;
 
 use super::super::super::cluster::{APPLICATIONS, collection};
@@ -33,7 +34,10 @@ impl Player<'_> {
     pub(super) async fn reinstall(&mut self, remains: Remains, word: u8, noise: Noise) -> Result<(), Violation> {
         let claims = collection("PersistentVolumeClaim");
         let mut spec = self.get(APPLICATIONS, "app").await["spec"].take();
-        if remains == Remains::RetainedVolume {
+        if remains == Remains::UnreadableVolume {
+            self.operator.refuse(|it| it.uri().path().contains("/persistentvolumes/").then_some(StatusCode::FORBIDDEN));
+        }
+        if remains != Remains::Claims {
             let volume = self.get(&claims, "data").await["spec"]["volumeName"].take();
             let path = format!("/api/v1/persistentvolumes/{}", volume.as_str().unwrap());
             self.cluster.send("PATCH", &path, &json!({"spec": {"persistentVolumeReclaimPolicy": "Retain"}})).await;
@@ -42,7 +46,7 @@ impl Player<'_> {
         self.reach(Moment::ApplicationIsGone, STEP_MAX, noise).await?;
         match remains {
             Remains::Claims => spec["settings"]["guarded"] = true.into(),
-            Remains::RetainedVolume => {
+            Remains::RetainedVolume | Remains::UnreadableVolume => {
                 self.delete_claim().await;
                 self.cluster.send("DELETE", &format!("{claims}/state-db-0"), &json!({})).await;
                 self.reach(Moment::After(STABLE_FOR), STEP_MAX, noise).await?;

@@ -1,7 +1,13 @@
 //! Plays the accidents in which a rollback meets an edited password, a rotation that is not done, or a failing migration.
 
-use barbless_package::request::{COMMAND, FIELD_CONFLICTS, FORCE_CONFLICTS, ROLLBACK_TO, ROTATE_SECRETS, UPGRADE};
-use barbless_release::application::CommandRequest;
+use std::collections::BTreeSet;
+
+use barbless_cluster::SeenApplication;
+use barbless_package::request::{
+    COMMAND, CONFIRMED_PLAN, FIELD_CONFLICTS, FORCE_CONFLICTS, ROLLBACK_TO, ROTATE_SECRETS, UPGRADE,
+};
+use barbless_release::application::{CommandRequest, Confirmation};
+use barbless_release::release::scope::{BaseRevision, InputDigests, PlanScope, ReleaseOwner};
 use serde_json::json;
 use tokio::time::sleep;
 
@@ -129,6 +135,49 @@ impl Player<'_> {
         self.reach(Moment::After(3 * STABLE_FOR), STEP_MAX, noise).await?;
         self.annotate(ROLLBACK_TO, None).await;
         Ok(())
+    }
+
+    /// No operator runs while the two commands write. The upgrade would delete the Secret, which its plan has not shown.
+    pub(super) async fn overwrite_confirmation(&mut self, word: u8, noise: Noise) -> Result<(), Violation> {
+        self.operator.stop().await;
+        let secret = self.get(&collection("Secret"), "login").await["metadata"]["uid"].take();
+        let generation = self.get(APPLICATIONS, "app").await["metadata"]["generation"].as_i64().unwrap() + 1;
+        let command = || CommandRequest::new(generation, jiff::Timestamp::now());
+        let upgrade = command();
+        self.change_with(word, json!({"external": true})).await;
+        self.patch(json!({"metadata": {"annotations": {COMMAND: upgrade.to_annotation(), UPGRADE: upgrade.id}}})).await;
+        self.confirm_plan_without_deletions().await;
+        let rollback = CommandRequest { rollback_to: Some(99), ..command() };
+        self.patch(json!({"metadata": {"annotations": {COMMAND: rollback.to_annotation(), ROLLBACK_TO: "99"}}})).await;
+        self.confirm_plan_without_deletions().await;
+
+        self.operator.start(&self.cluster).await;
+        self.operator.set_fault(noise.fault());
+        self.reach(Moment::Stalled, STEP_MAX, noise).await?;
+        self.reach(Moment::After(3 * STABLE_FOR), STEP_MAX, noise).await?;
+        if self.get(&collection("Secret"), "login").await["metadata"]["uid"] != secret {
+            return Err(Violation::new(UNASKED, "the upgrade has exceeded its confirmed plan"));
+        }
+        self.change_with(word + 1, json!({"external": null})).await;
+        self.annotate(ROLLBACK_TO, None).await;
+        Ok(())
+    }
+
+    async fn confirm_plan_without_deletions(&self) {
+        let owner = ReleaseOwner::Operator;
+        let number = self.deployed_revision().await.parse().unwrap();
+        let shown = PlanScope {
+            release: "default/app".to_owned(),
+            applied_by: owner,
+            base: Some(BaseRevision { number, is_deployed: true, first_deployed: None, owner }),
+            inputs: InputDigests::default(),
+            permissions: BTreeSet::new(),
+            writes: BTreeSet::new(),
+            changes: None,
+        };
+        let input = SeenApplication::parse(&self.get(APPLICATIONS, "app").await).unwrap().input();
+        self.annotate(CONFIRMED_PLAN, Confirmation::annotation(&input, &shown, jiff::Timestamp::now()).as_deref())
+            .await;
     }
 
     /// Returns the revision that the change replaces.

@@ -10,7 +10,7 @@ use super::super::chart::{self, AWAITED, Desired, Extension, Mistake, NEIGHBOUR,
 use super::super::environment::{expect_failure, is_observed};
 use super::super::journal::is_in_plan;
 use super::super::steps::Owner;
-use super::routes::Route;
+use super::routes::{Route, WRITES_OF_A_CHANGE};
 use super::{CHANNEL, History, difference};
 use crate::support::eventually;
 
@@ -45,6 +45,25 @@ impl History<'_> {
         }
         let next = Desired { has_given_login: false, ..self.next() };
         self.change(next, Route::Command).await
+    }
+
+    /// The command that attaches the hook is killed, and the next one would replace its password.
+    pub(super) async fn move_hook_password(&mut self, seed: u64) -> Result<(), Violation> {
+        let next = Desired { vault_path: Some("/firstPassword"), ..self.next() };
+        self.change(next, Route::Killed(seed % WRITES_OF_A_CHANGE)).await?;
+        let moved = Desired { vault_path: Some("/typoPassword"), ..self.next() };
+        let refused = self.env.run(self.apply_command("upgrade", &moved, "--yes")).await;
+        self.env.check_writes(&[], None)?;
+        expect_failure(&refused)?;
+        let shown = refused.output();
+        if !shown.contains("Secret/vault: value gets a generated value") || !shown.contains("--allow-data-loss") {
+            return Err(Violation::new("plan", format!("the moved password led to:\n{shown}")));
+        }
+        self.change_word(Route::Command).await?;
+        let next = Desired { vault_path: None, ..self.next() };
+        self.change(next, Route::Command).await?;
+        self.rollback_target = None;
+        Ok(())
     }
 
     pub(super) async fn refuse_password(&mut self, route: Route) -> Result<(), Violation> {

@@ -1,6 +1,7 @@
 //! The steps in which somebody else acts beside a command: another administrator, a tenant or Helm.
 
 use barbless_cluster::Cluster;
+use barbless_package::request::TAKE_OVER;
 use serde_json::json;
 
 use super::super::super::cluster::Snapshot;
@@ -161,10 +162,20 @@ impl History<'_> {
         let version = &self.desired.spec()["packageVersion"];
         let spec = json!({"packageName": "shop", "packageVersion": version, "deletionPolicy": "Delete"});
         self.env.create_application(&spec).await;
+        let mut without_take_over = self.desired.configuration();
+        without_take_over["grants"][0]["takeOver"] = false.into();
+        self.env.cluster.configure(&without_take_over);
         self.env.start_operator().await;
         self.env.wait_for("the refusal", |now| now.message().contains("ReleaseNotAdopted")).await?;
+        self.env.annotate(TAKE_OVER, Some("true")).await;
+        self.env.wait_for("the lack of consent", |now| now.message().contains("TakeOverForbidden")).await?;
+        self.env.stop_operator().await;
+        self.env.start_operator().await;
         self.env.cluster.send("DELETE", &self.env.application_path(), &json!({})).await;
         self.env.wait_for("the end of the Application", |now| now.application.is_null()).await?;
+        self.env.stop_operator().await;
+        self.env.cluster.configure(&self.desired.configuration());
+        self.env.start_operator().await;
         self.env.check_writes(&[], None)
     }
 }

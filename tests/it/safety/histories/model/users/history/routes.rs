@@ -12,7 +12,7 @@ use super::{History, difference};
 
 const PLAN_HAS_CHANGES: i32 = 3;
 /// Each change makes more writes than this.
-const WRITES_OF_A_CHANGE: u64 = 4;
+pub(super) const WRITES_OF_A_CHANGE: u64 = 4;
 const WRITES_OF_A_RESIZE: u64 = 14;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
