@@ -6,6 +6,7 @@ use super::arrival::is_stalled_by_absence;
 use super::controllers::Situation;
 use super::drift_correction::Latitude;
 use super::task::{DisableAt, EnableAt, RemoveAt, RollbackAt, SwitchAt, Task};
+use crate::effect::Cause;
 use crate::status::Status;
 use barbless_package::failure::Failure;
 use barbless_package::queue::Time;
@@ -219,7 +220,6 @@ impl App {
         if let Some(failure) = self.frozen().or(unapproved).or_else(|| self.awaited_approval()) {
             return Some(&failure.reason);
         }
-        let is_idle = self.current_operation().is_none();
         let waits = [
             (self.change.attempt().earlier_hook.is_some(), Code::WaitingForHelmHook),
             (self.requirements.are_unmet() && !self.is_removing(), Code::RequirementsUnmet),
@@ -227,10 +227,17 @@ impl App {
             (self.awaited_window().is_some(), Code::WaitingForWindow),
             (self.awaited_action().is_some(), Code::WaitingForAction),
             (self.waiting_hook().is_some(), Code::HookNotYet),
-            (is_idle && self.facts.is_held(), Code::RolledBack),
-            (is_idle && self.inputs.is_in_maintenance(), Code::InMaintenance),
+            (self.facts.is_held() && self.rests_with(Code::RolledBack), Code::RolledBack),
+            (self.inputs.is_in_maintenance() && self.rests_with(Code::InMaintenance), Code::InMaintenance),
         ];
         waits.into_iter().find(|(applies, _)| *applies).map(|(_, code)| code.as_str())
+    }
+
+    /// Whether nothing is under way for the change. A run for the values of hooks does not interrupt a wait with this reason.
+    fn rests_with(&self, reason: Code) -> bool {
+        let is_waiting = self.changes().unfinished().is_some_and(|it| it.reason.as_deref() == Some(reason.as_str()));
+        self.current_operation().is_none()
+            || (is_waiting && self.lifecycle.cause() == Cause::HookValuesChanged && self.failure_of_change().is_none())
     }
 
     /// The failure of the lifecycle, or of a hook that it is waiting for.

@@ -71,7 +71,8 @@ pub(super) fn of(app: &App, blockers: &[Blocker]) -> Activity {
     let has_failed = failure.is_some() || facts.last_failure.as_ref().is_some_and(|it| !is_wait(it));
     let untried = new_wish && !has_failed && app.worst_hook_failure().is_none();
     // A request or a source starts a change within one generation.
-    let is_changing = head.is_some() && app.changes().unfinished().is_some();
+    let is_changing = head.is_some()
+        && app.changes().unfinished().is_some_and(|it| it.reason.as_deref() != Some(Code::RolledBack.as_str()));
     match (blockers.first(), app.health().unhealthy()) {
         (Some(blocker), _) if waits || untried => reconciling(&blocker.reason),
         (Some(blocker), _) => stalled(&blocker.reason),

@@ -49,6 +49,31 @@ fn a_rollback_is_pinned_done_and_settled_and_holds_until_something_else_is_rende
 }
 
 #[test]
+fn new_values_of_hooks_do_not_interrupt_the_wait_behind_a_rollback_or_maintenance_mode() {
+    let changed = input_of("1.0.0").with_settings(json!({"a": 1}));
+    for (first, second, digest, reason) in [
+        (input_of("1.0.0").with_rollback(1), changed.clone(), "d1", "RolledBack"),
+        (input_of("1.0.0").in_maintenance(), changed.in_maintenance(), "d2", "InMaintenance"),
+    ] {
+        let mut world = installed();
+        world.observe(first);
+        world.settle();
+        world.digest = digest.into();
+        world.observe(second);
+        world.settle();
+        world.take_log();
+        world.send(Event::HookValuesPending);
+        loop {
+            assert_eq!(crate::status::of(&world.app).activity, Activity::Stalled(reason.to_owned()));
+            if !world.answer() {
+                break;
+            }
+        }
+        assert!(world.take_log().contains(&"Render".to_owned()), "{reason}");
+    }
+}
+
+#[test]
 fn what_is_missing_after_a_rollback_comes_back_as_it_was() {
     let mut world = installed();
     world.observe(input_of("1.0.0").with_rollback(1));
