@@ -47,7 +47,12 @@ pub(crate) use health::Health;
 /// In the message of a module, before the name of the one that blocks it by failing or awaiting approval.
 pub(crate) const HELD_UP_BY: &str = "blocked by ";
 /// Reasons of conditions that do not hold although nothing failed.
-const WANTED: [&str; 3] = [Code::ApplyingManifests.as_str(), Code::SettingsChanged.as_str(), Code::RolledBack.as_str()];
+const WANTED: [&str; 4] = [
+    Code::ApplyingManifests.as_str(),
+    Code::SettingsChanged.as_str(),
+    Code::RolledBack.as_str(),
+    Code::InMaintenance.as_str(),
+];
 
 /// Whether a reason code says that a grant, the policy, a signature check or RBAC refused something.
 #[must_use]

@@ -216,6 +216,35 @@ async fn a_module_config_reaches_its_module_only_and_a_bad_one_changes_nothing()
 }
 
 #[tokio::test]
+async fn a_module_is_stalled_while_maintenance_mode_withholds_its_change() {
+    let platform = TestPlatform::new().await;
+    let spec = |word: &str| json!({"maintenance": "NoResourceReconciliation", "settings": {"word": word}});
+    platform.put("modules/api", &module("api", ""));
+    let operator = platform.operator(&[]).await;
+    platform.ready("api").await;
+
+    platform.configure("api", spec("first")).await;
+    let message = platform.has("api", "Stalled", "True/InMaintenance").await;
+    assert_eq!(message, "a change waits, because the module is in maintenance");
+    platform.shows("api", "word", json!("hello")).await;
+
+    // A revert ends the wait, and the objects get the label.
+    platform.configure("api", spec("hello")).await;
+    platform.has("api", "Managed", "False/NoResourceReconciliation").await;
+    platform.ready("api").await;
+
+    operator.stop().await;
+    platform.configure("api", spec("second")).await;
+    let _operator = platform.operator(&[]).await;
+    platform.has("api", "Stalled", "True/InMaintenance").await;
+    platform.shows("api", "word", json!("hello")).await;
+
+    platform.configure("api", json!({"settings": {"word": "second"}})).await;
+    platform.shows("api", "word", json!("second")).await;
+    platform.ready("api").await;
+}
+
+#[tokio::test]
 async fn a_module_is_enabled_by_config_global_value_requirement_or_bundle_unless_its_component_objects() {
     let platform = TestPlatform::new().await;
     platform.put("global-hooks", &global(&[("copy", &source(&platform))]));

@@ -316,8 +316,12 @@ impl App {
                 let held = rendered.released.as_ref().filter(|last| last.set_aside.is_some());
                 let held = held.filter(|last| maintenance || last.holds_against(&rendered.digest));
                 self.facts.hold(held.map(|last| last.version.clone()).or_else(|| self.rollback.restored_version()));
-                if maintenance && !is_change && !self.facts.is_held() {
-                    self.facts.spec_applied();
+                if maintenance && !self.facts.is_held() {
+                    if !is_change {
+                        self.facts.spec_applied();
+                    } else if rendered.is_withheld {
+                        self.facts.change_withheld();
+                    }
                 }
                 run::after_apply(applies, changed, &mut self.facts)
             }

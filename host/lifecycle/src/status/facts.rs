@@ -110,6 +110,12 @@ impl Facts {
         matches!(&self.configured, Condition::False { reason, .. } if reason == Code::RolledBack)
     }
 
+    /// Whether maintenance mode has kept the last render of this generation from being applied.
+    pub(super) fn is_withheld(&self) -> bool {
+        let is_waiting = matches!(&self.configured, Condition::False { reason, .. } if reason == Code::InMaintenance);
+        is_waiting && self.is_reconciled()
+    }
+
     pub(crate) fn are_objects_applied(&self) -> bool {
         self.manifests == Condition::True
     }
@@ -241,6 +247,11 @@ impl Facts {
     pub(crate) fn spec_applied(&mut self) {
         self.held = None;
         self.configured = Condition::True;
+    }
+
+    /// A render has found a change that may not begin in maintenance mode.
+    pub(crate) fn change_withheld(&mut self) {
+        self.configured = Condition::no(Code::InMaintenance.as_str(), "a change waits for the end of maintenance mode");
     }
 
     /// A render has found that a rollback to the objects of this version holds, or none.
