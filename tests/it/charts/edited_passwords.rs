@@ -235,6 +235,8 @@ async fn a_plan_says_that_it_is_stored_and_does_not_count_it_as_a_change() {
 
     let replaced = fixture.plan("--set password=other --force-conflicts", 3).await;
     assert!(replaced.contains("Secret keys that change"), "{replaced}");
+    assert!(replaced.contains("login is overwritten: password"), "{replaced}");
+    assert!(!replaced.contains("is stored in the release record"), "{replaced}");
 }
 
 const ROTATION: &str = "--annotation packages.deckhouse.io/rotate-secrets=login/password@1 --force-conflicts";

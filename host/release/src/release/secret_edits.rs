@@ -143,6 +143,12 @@ impl SecretEdits {
         self.0.iter().filter(|it| !it.data.is_empty() && stored.get(&it.target) != Some(it)).map(|it| &it.target)
     }
 
+    /// The edited keys of a Secret that have another value in `after`.
+    #[must_use]
+    pub fn overwritten_by<'a>(&self, target: &ObjectRef, after: &'a Value) -> BTreeSet<&'a str> {
+        self.get(target).map(|it| overwritten_keys(after, &it.secret())).unwrap_or_default()
+    }
+
     /// Whether one of them is not among the earlier ones.
     #[must_use]
     pub fn has_news_since(&self, earlier: &Self) -> bool {

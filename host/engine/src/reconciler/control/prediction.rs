@@ -186,7 +186,7 @@ impl Prediction {
                 notes.extend(planned.repairs.repair_notes(&planned.plan, &foreseen));
             }
             if run.applies || has_operator {
-                notes.extend(planned.repairs.edit_notes(&foreseen));
+                notes.extend(planned.repairs.edit_notes(&foreseen, run.applies));
             }
             protection::annotate_recreated(&run.corrected, &mut foreseen);
             notes.extend(Box::pin(protection::notes(cluster, planned, &foreseen, run.applies)).await?);

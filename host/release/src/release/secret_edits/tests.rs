@@ -41,6 +41,17 @@ fn a_repair_gets_the_edited_keys_and_the_recorded_ones() {
 }
 
 #[test]
+fn an_edit_is_overwritten_only_by_another_value_of_its_key() {
+    let deployed = login("b2xk");
+    let mut edits = SecretEdits::default();
+    edits.observe(&deployed.target, &[&deployed.object], &login("bmV3").object);
+    assert_eq!(edits.overwritten_by(&deployed.target, &deployed.object), BTreeSet::from(["password"]));
+
+    let other_user = secret("login", &json!({"user": "eA==", "password": "bmV3"}));
+    assert_eq!(edits.overwritten_by(&deployed.target, &other_user.object), BTreeSet::new());
+}
+
+#[test]
 fn an_edit_is_news_once_also_if_it_is_too_large_to_keep() {
     let deployed = login("b2xk");
     let mut edits = SecretEdits::default();

@@ -1,25 +1,37 @@
 //! What a plan says about the writes beside its revision: repairs, and the edits of Secrets that the record keeps.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use barbless_cluster::{Foreseen, Record};
+use barbless_cluster::{Foreseen, PlannedChange, Record};
 use barbless_package::failure::Failure;
 use barbless_package::identity::ObjectRef;
 use barbless_release::release::Plan;
 use barbless_release::release::repair::{has_early_hook, obstructs};
+use barbless_release::release::secret_edits::SecretEdits;
 
 use super::RepairSource;
 use crate::reconciler::environment::Environment;
 use crate::reconciler::records::edited_secrets;
 
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct RepairPreview {
     /// The objects that an operator recreates ahead of the plan, if they are missing.
     repairable: Vec<ObjectRef>,
-    /// The Secrets that have an edit, live or recorded.
-    edited: BTreeSet<ObjectRef>,
-    /// Those whose edit the record does not have yet.
+    /// The edits of Secrets, live or recorded.
+    edits: SecretEdits,
+    /// The Secrets whose edit the record does not have yet.
     unstored: Vec<ObjectRef>,
+}
+
+/// Leaves out the edits, which are secret.
+impl std::fmt::Debug for RepairPreview {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter
+            .debug_struct("RepairPreview")
+            .field("repairable", &self.repairable)
+            .field("unstored", &self.unstored)
+            .finish_non_exhaustive()
+    }
 }
 
 impl RepairPreview {
@@ -31,11 +43,8 @@ impl RepairPreview {
             repairable.extend(objects.map(|it| it.target.clone()));
         }
         let edits = Box::pin(edited_secrets::current(env, history)).await?;
-        Ok(Self {
-            repairable,
-            edited: edits.secrets().map(|(target, _)| target.clone()).collect(),
-            unstored: edits.storable_since(&edited_secrets::recorded(history)).cloned().collect(),
-        })
+        let unstored = edits.storable_since(&edited_secrets::recorded(history)).cloned().collect();
+        Ok(Self { repairable, edits, unstored })
     }
 
     /// For a plan that an operator applies as a revision.
@@ -47,12 +56,28 @@ impl RepairPreview {
     }
 
     /// For a plan that is applied, or whose release has an operator.
-    pub(crate) fn edit_notes(&self, foreseen: &[Foreseen]) -> Vec<String> {
-        let restored = missing(foreseen).filter(|it| self.edited.contains(it));
+    pub(crate) fn edit_notes(&self, foreseen: &[Foreseen], is_applied: bool) -> Vec<String> {
+        let edited = BTreeSet::from_iter(self.edits.secrets().map(|(target, _)| target));
+        let restored = missing(foreseen).filter(|it| edited.contains(it));
         let restored =
             restored.map(|it| format!("{it} was edited before it was deleted, and gets its edited passwords back"));
-        let stored = self.unstored.iter().map(|it| format!("the edit of {it} is stored in the release record"));
-        restored.chain(stored).collect()
+        let overwritten = if is_applied { self.overwritten(foreseen) } else { BTreeMap::new() };
+        let lost = overwritten.iter().map(|(it, keys)| format!("the edit of {it} is overwritten: {}", keys.join(", ")));
+        let stored = self.unstored.iter().filter(|it| !overwritten.contains_key(it));
+        let stored = stored.map(|it| format!("the edit of {it} is stored in the release record"));
+        restored.chain(lost).chain(stored).collect()
+    }
+
+    /// The edited keys of each live Secret that an apply replaces.
+    fn overwritten<'a>(&self, foreseen: &'a [Foreseen]) -> BTreeMap<&'a ObjectRef, Vec<&'a str>> {
+        foreseen
+            .iter()
+            .filter(|it| it.before.is_some() && it.outlook == PlannedChange::Applied)
+            .filter_map(|it| {
+                let keys = self.edits.overwritten_by(&it.target, it.after.as_ref()?);
+                (!keys.is_empty()).then(|| (&it.target, Vec::from_iter(keys)))
+            })
+            .collect()
     }
 }
 

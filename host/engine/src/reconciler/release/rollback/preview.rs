@@ -72,7 +72,7 @@ pub(crate) async fn foresee(
     if intent.mode == ReconcileMode::Continuous {
         notes.extend(repairs.repair_notes(&plan, &foreseen));
     }
-    notes.extend(repairs.edit_notes(&foreseen));
+    notes.extend(repairs.edit_notes(&foreseen, is_needed));
     let recorded = Vec::from_iter(history.iter().map(Record::revision_objects));
     let protected = intent.input.observed.healthy_revision.into_iter().chain([revision]);
     let pruned = history::pruned(&recorded, intent.input.release().kept_revisions, protected);
