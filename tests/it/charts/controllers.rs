@@ -155,13 +155,15 @@ async fn a_write_of_somebody_else_does_not_stop_the_take_over_of_fields() {
     env.cluster.apply_object("barbless-hooks-web", env.api.namespace(), &earlier).await.unwrap();
 
     // The third write is the one in which the shared manager gives the field up.
-    let (writes, cluster, namespace) =
-        (Arc::new(AtomicUsize::new(0)), env.cluster.clone(), env.api.namespace().to_owned());
+    let writes = Arc::new(AtomicUsize::new(0));
+    let cluster = env.cluster.clone();
+    let namespace = env.api.namespace().to_owned();
     let interfere = move |request: Request, next: Next| {
         let is_write = request.method() == Method::PATCH && !request.uri().to_string().contains("dryRun");
         let is_third =
             is_write && request.uri().path().ends_with("/copy") && writes.fetch_add(1, Ordering::SeqCst) == 2;
-        let (cluster, namespace) = (cluster.clone(), namespace.clone());
+        let cluster = cluster.clone();
+        let namespace = namespace.clone();
         async move {
             if is_third {
                 let other = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "copy"}, "data": {"other": "1"}});

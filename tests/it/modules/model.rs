@@ -2,8 +2,8 @@
 //!
 //! While a platform converges, steps fail, modules are switched, settings and values change, and the process is killed. One
 //! module is missing from the directory. [`Model`] checks each turn that the scheduler gives. Then the faults end but for one
-//! broken module, which must starve nobody; then that is mended, and all must be as wanted. `BARBLESS_SCHEDULE=N` repeats one
-//! schedule.
+//! broken module, which must not block the others; then that is fixed, and all must be as wanted. `BARBLESS_SCHEDULE=N`
+//! repeats one schedule.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
