@@ -445,7 +445,11 @@ impl<'a> Player<'a> {
         self.log.coverage.extend(self.pruning.is_in_maintenance.then_some("operator upgrade in maintenance"));
         self.operator.kill(&self.cluster).await;
         self.pruning.remove_annotations(&self.cluster).await;
-        // The fault begins once the operator has its Lease, and before its other writes.
+        self.start_operator_with(noise).await;
+    }
+
+    /// The fault begins once the operator has its Lease, and before its other writes.
+    async fn start_operator_with(&mut self, noise: Noise) {
         let _held = self.operator.hold_writes().await;
         self.operator.start(&self.cluster).await;
         sleep(POLL).await;

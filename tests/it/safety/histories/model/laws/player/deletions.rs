@@ -29,8 +29,7 @@ impl Player<'_> {
         self.change(Inputs { word: word + 1, ..self.spec }).await;
         self.reach(Moment::ApprovalRequired, STEP_MAX, noise).await?;
         self.operator.stop().await;
-        self.operator.start(&self.cluster).await;
-        self.operator.set_fault(noise.fault());
+        self.start_operator_with(noise).await;
         self.reach(Moment::ApprovalRequired, STEP_MAX, noise).await?;
         self.edit_tenant(json!({"fails": null})).await;
         self.annotate(SKIP_HOOKS, None).await;

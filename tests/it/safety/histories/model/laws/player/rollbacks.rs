@@ -151,8 +151,7 @@ impl Player<'_> {
         self.patch(json!({"metadata": {"annotations": {COMMAND: rollback.to_annotation(), ROLLBACK_TO: "99"}}})).await;
         self.confirm_plan_without_deletions().await;
 
-        self.operator.start(&self.cluster).await;
-        self.operator.set_fault(noise.fault());
+        self.start_operator_with(noise).await;
         self.reach(Moment::Stalled, STEP_MAX, noise).await?;
         self.reach(Moment::After(3 * STABLE_FOR), STEP_MAX, noise).await?;
         if self.get(&collection("Secret"), "login").await["metadata"]["uid"] != secret {
