@@ -21,9 +21,13 @@ use crate::support::{NO_PROGRAMS, envtest, skip};
 
 /// The seed of the faults, unless the environment has one.
 const SEED: u64 = 1;
-/// Modules whose tests compile hooks. The compiler has a low priority and a wall-clock limit, so beside the other tests a large
-/// component would time out. A cargo build would starve the compilers of the other tests.
-const COMPILING: &[&str] = &["languages::", "std_crates::"];
+/// The tests that compile hooks. The compiler has a low priority and a wall-clock limit, so beside the other tests a large
+/// component would time out, and so would a plan of the user histories. A cargo build would starve the compilers of the other tests.
+const COMPILING: &[&str] = &[
+    "languages::",
+    "safety::histories::model::users::each_write_was_confirmed_or_follows_from_the_spec",
+    "std_crates::",
+];
 
 #[test]
 #[ignore = "runs the other tests; tests/run starts it"]
