@@ -8,6 +8,7 @@
 
 mod parts;
 mod pass;
+mod progress;
 mod sample;
 mod scenarios;
 
@@ -102,9 +103,8 @@ fn first_pass(selection: &Selection) -> Vec<Pass> {
         ("more on the devcluster", more_devcluster, per_core(4), &with_programs[..]),
     ] {
         if !tests.is_empty() {
-            let pass = Pass::stored(name, &tests).unwrap_or_else(|| Pass::run(name, &tests, threads, variables));
+            let pass = Pass::resume(name, &tests, threads, variables);
             assert!(pass.problems().is_empty(), "{}", pass.problems().join("\n"));
-            pass.store();
             passes.push(pass);
         }
     }
@@ -141,12 +141,7 @@ fn repeat(mut on_real: &[&str], under_faults: &[&str]) -> (Vec<Pass>, Option<Pas
         on_real.iter().partition(|name| has_second_plane && is_in(CLUSTER_WIDE, name));
     // The control plane collects its garbage less often, which trades memory for time.
     let run_real = |name: &'static str, tests: &[&str], threads| {
-        let run = || Pass::run(name, tests, threads, &[(TARGET, "real"), ("GOGC", "300")]);
-        let pass = (!tests.is_empty()).then(|| Pass::stored(name, tests).unwrap_or_else(run))?;
-        if pass.problems().is_empty() && pass.without_target().is_empty() {
-            pass.store();
-        }
-        Some(pass)
+        (!tests.is_empty()).then(|| Pass::resume(name, tests, threads, &[(TARGET, "real"), ("GOGC", "300")]))
     };
     std::thread::scope(|scope| {
         let cluster_wide = scope.spawn(|| run_real("real, cluster-wide", &cluster_wide, per_core(1)));

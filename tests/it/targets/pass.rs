@@ -1,19 +1,17 @@
 //! Runs some of the integration tests in another process, and reads what they print and log.
 
+use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader};
-use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
+use super::progress::Progress;
 use crate::support::SKIPPED;
 use crate::support::cluster::{BEGAN, ENDED, FAULTS, LOG, TWICE};
 
 /// A pass that prints nothing for this long has a test that hangs.
 const SILENCE_MAX: Duration = Duration::from_secs(15 * 60);
-
-/// The variable with the folder in which `.ci/run --all` keeps the passes that have passed, for `--resume`.
-const STORE: &str = "BARBLESS_PASSED_PASSES";
 
 /// Prints and returns the output of a pass, and kills one that goes silent.
 fn follow_output(child: &mut Child, silence_max: Duration) -> String {
@@ -51,6 +49,8 @@ pub(super) fn per_core(tests: usize) -> usize {
 pub(super) struct Pass {
     name: &'static str,
     tests: Vec<String>,
+    /// How many of them an earlier run has passed.
+    passed_before: usize,
     /// What the test harness printed.
     output: String,
     /// What the scenarios appended to [`LOG`].
@@ -79,40 +79,46 @@ impl Pass {
         drop(input);
         let tests = tests.iter().map(|&name| name.to_owned()).collect();
         let log = std::fs::read_to_string(log).unwrap();
-        Self { name, tests, output, log, exited_well, seconds: begun.elapsed().as_secs() }
+        Self { name, tests, passed_before: 0, output, log, exited_well, seconds: begun.elapsed().as_secs() }
     }
 
-    fn file(name: &str) -> Option<PathBuf> {
-        Some(PathBuf::from(std::env::var_os(STORE)?).join(name))
-    }
-
-    /// The result of an earlier run of the same tests, if that was stored.
-    pub(super) fn stored(name: &'static str, tests: &[&str]) -> Option<Self> {
-        let pass = Self::from_stored(name, tests, &std::fs::read_to_string(Self::file(name)?).ok()?)?;
-        println!("pass: {name} has passed before");
-        Some(pass)
-    }
-
-    fn from_stored(name: &'static str, wanted: &[&str], text: &str) -> Option<Self> {
-        let (tests, output, log): (Vec<String>, _, _) = serde_json::from_str(text).ok()?;
-        (tests == wanted).then_some(Self { name, tests, output, log, exited_well: true, seconds: 0 })
-    }
-
-    fn to_stored(&self) -> String {
-        serde_json::json!([self.tests, self.output, self.log]).to_string()
-    }
-
-    /// Keeps a pass that has passed.
-    pub(super) fn store(&self) {
-        if let Some(file) = Self::file(self.name) {
-            std::fs::write(file, self.to_stored()).unwrap();
+    /// Runs the tests that have not passed since `.ci/run --all` began, and stores those that pass.
+    pub(super) fn resume(name: &'static str, tests: &[&str], threads: usize, variables: &[(&str, &str)]) -> Self {
+        let earlier = Progress::load(name).of(tests);
+        let remaining = Vec::from_iter(tests.iter().copied().filter(|it| !earlier.tests.contains(*it)));
+        if remaining.len() < tests.len() {
+            println!("pass: {name}, {} tests have passed before", earlier.tests.len());
         }
+        let pass = match remaining.is_empty() {
+            true => Self { name, exited_well: true, ..Self::default() },
+            false => Self::run(name, &remaining, threads, variables),
+        };
+        earlier.followed_by(&pass.progress()).store(name);
+        pass.after(earlier)
     }
 
-    /// The number in `test result: ok. 3 passed; 0 failed; …`.
+    fn after(mut self, earlier: Progress) -> Self {
+        self.passed_before = earlier.tests.len();
+        self.tests.extend(earlier.tests);
+        self.log.insert_str(0, &earlier.log);
+        self
+    }
+
+    /// The tests that have passed. There are none unless the harness has accounted for every test.
+    fn progress(&self) -> Progress {
+        let failures = self.output.rsplit_once("\nfailures:\n").map_or("", |(_, list)| list);
+        let failed = BTreeSet::from_iter(failures.lines().map_while(|line| line.strip_prefix("    ")));
+        let passed = Vec::from_iter(self.tests.iter().map(String::as_str).filter(|it| !failed.contains(it)));
+        if self.passed() != passed.len() || (failed.is_empty() && !self.exited_well) {
+            return Progress::default();
+        }
+        Progress { tests: self.tests.iter().cloned().collect(), log: self.log.clone() }.of(&passed)
+    }
+
+    /// The number in `test result: ok. 3 passed; 0 failed; …`, and those that have passed before.
     pub(super) fn passed(&self) -> usize {
         let result = self.output.lines().rev().find_map(|line| line.strip_prefix("test result: "));
-        result.and_then(|result| result.split(' ').nth(1)?.parse().ok()).unwrap_or_default()
+        self.passed_before + result.and_then(|result| result.split(' ').nth(1)?.parse().ok()).unwrap_or(0)
     }
 
     pub(super) fn summary(&self) -> String {
@@ -180,12 +186,34 @@ fn a_pass_fails_unless_every_test_passed() {
 }
 
 #[test]
-fn a_stored_pass_stands_only_for_the_same_tests() {
-    let output = "test result: ok. 1 passed; 0 failed".to_owned();
-    let stored = Pass { tests: vec!["a".into()], output, log: "began a".into(), ..Pass::default() }.to_stored();
-    let pass = Pass::from_stored("first", &["a"], &stored).unwrap();
-    assert_eq!((pass.problems(), Vec::from_iter(pass.logged(BEGAN))), (Vec::new(), vec!["a"]));
-    assert!(Pass::from_stored("first", &["a", "b"], &stored).is_none());
+fn only_the_tests_that_have_passed_are_left_out_of_a_resumed_pass() {
+    let failure =
+        "\nfailures:\n\n---- b stdout ----\n    a\n\nfailures:\n    b\n\ntest result: FAILED. 1 passed; 1 failed";
+    for (output, exited_well, expected) in [
+        ("test result: ok. 2 passed; 0 failed", true, "began a\nbegan b\n"),
+        (failure, false, "began a\n"),
+        ("test result: ok. 2 passed; 0 failed", false, ""),
+        ("test result: ok. 1 passed; 0 failed; 1 ignored", true, ""),
+        ("test a ... ok", false, ""),
+    ] {
+        let tests = vec!["a".into(), "b".into()];
+        let log = "began a\nbegan b\n".to_owned();
+        let progress = Pass { tests, output: output.into(), log, exited_well, ..Pass::default() }.progress();
+        assert_eq!(progress.log, expected, "{output}");
+        assert_eq!(String::from_iter(progress.tests.iter().map(|it| format!("began {it}\n"))), expected, "{output}");
+    }
+}
+
+#[test]
+fn a_resumed_pass_counts_the_earlier_tests_and_still_fails() {
+    for (result, is_good) in [("ok. 1 passed; 0 failed", true), ("FAILED. 0 passed; 1 failed", false)] {
+        let earlier = Progress { tests: BTreeSet::from(["a".into()]), log: "began a\n".into() };
+        let output = format!("test result: {result}");
+        let rest = Pass { tests: vec!["b".into()], output, exited_well: true, ..Pass::default() };
+        let pass = rest.after(earlier);
+        assert_eq!(pass.problems().is_empty(), is_good, "{result}");
+        assert_eq!(Vec::from_iter(pass.logged(BEGAN)), ["a"]);
+    }
 }
 
 #[test]
