@@ -242,6 +242,20 @@ async fn a_module_is_stalled_while_maintenance_mode_withholds_its_change() {
     platform.configure("api", json!({"settings": {"word": "second"}})).await;
     platform.shows("api", "word", json!("second")).await;
     platform.ready("api").await;
+
+    // Nothing waits in a disabled module, and nothing is withheld from its next installation.
+    platform.configure("api", spec("third")).await;
+    platform.has("api", "Stalled", "True/InMaintenance").await;
+    let mut disabled = spec("third");
+    disabled["enabled"] = json!(false);
+    platform.configure("api", disabled).await;
+    platform.shows("api", "word", Value::Null).await;
+    platform.disabled("api").await;
+    platform.wait_for_object(crd::gvk("Module"), "", "api", |it| !condition(it, "Stalled").starts_with("True")).await;
+
+    platform.configure("api", spec("third")).await;
+    platform.shows("api", "word", json!("third")).await;
+    platform.ready("api").await;
 }
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! The step function against a world that answers, fails, dawdles and interrupts.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use barbless_api::crd::Maintenance;
 use proptest::prelude::*;
@@ -32,6 +32,7 @@ mod event_hooks;
 mod hooks;
 mod input;
 mod laws;
+mod maintenance;
 mod pause;
 mod policies;
 mod queues;
@@ -72,6 +73,8 @@ struct World {
     released: Option<Released>,
     status: Option<Status>,
     digest: String,
+    /// Digest of a render that may not begin in maintenance mode.
+    withheld_digest: Option<String>,
     hooks: Vec<HookDeclaration>,
 }
 
@@ -88,6 +91,7 @@ impl World {
             released: None,
             status: None,
             digest: "d1".into(),
+            withheld_digest: None,
             hooks: hooks(),
         }
     }
@@ -153,7 +157,7 @@ impl World {
                     digest: self.digest.clone(),
                     released: self.released.clone(),
                     missing: 0,
-                    is_withheld: false,
+                    is_withheld: *maintenance && self.withheld_digest.as_ref() == Some(&self.digest),
                 }),
                 RenderedPlan::new(std::sync::Arc::new(*maintenance)),
             ),
@@ -188,6 +192,26 @@ impl World {
             }
             _ => Answer::Done,
         }
+    }
+
+    /// Sends events to a module, and answers each effect at once. Returns the words of the effects.
+    fn play_module(&mut self, events: impl IntoIterator<Item = Event>) -> Vec<String> {
+        let mut events = VecDeque::from_iter(events);
+        let mut words = Vec::new();
+        while let Some(event) = events.pop_front() {
+            let (app, effects) = step(self.app.clone(), event, self.now);
+            self.app = app;
+            for effect in effects {
+                let Effect::Perform { ticket, work, .. } = effect else { continue };
+                words.push(word(&work));
+                let answer = match work {
+                    Work::SetWebhooks { registered } => Answer::Registered(registered),
+                    work => self.answer_of(&work),
+                };
+                events.push_back(Event::Answered(ticket, answer));
+            }
+        }
+        words
     }
 
     /// Answers the oldest effect.
@@ -234,6 +258,16 @@ impl World {
     fn take_log(&mut self) -> Vec<String> {
         std::mem::take(&mut self.log)
     }
+}
+
+/// A new process, and a module that an earlier one has installed.
+fn module() -> World {
+    let app = App::new(ApplicationId::module("modules", "dns").unwrap());
+    World { app, released: Some(released("d1", false)), ..World::new() }
+}
+
+fn turn(order: Order) -> Event {
+    Event::Turn(Some(Turn { ticket: Ticket(0), order, failures: 0 }))
 }
 
 /// An installed application whose upgrade is being applied.

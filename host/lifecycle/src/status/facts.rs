@@ -112,8 +112,11 @@ impl Facts {
 
     /// Whether maintenance mode has kept the last render of this generation from being applied.
     pub(super) fn is_withheld(&self) -> bool {
-        let is_waiting = matches!(&self.configured, Condition::False { reason, .. } if reason == Code::InMaintenance);
-        is_waiting && self.is_reconciled()
+        self.awaits_end_of_maintenance() && self.is_reconciled()
+    }
+
+    fn awaits_end_of_maintenance(&self) -> bool {
+        matches!(&self.configured, Condition::False { reason, .. } if reason == Code::InMaintenance)
     }
 
     pub(crate) fn are_objects_applied(&self) -> bool {
@@ -346,6 +349,10 @@ impl Facts {
     /// From the first step of a suspension on it is not ready, also if its requirements come back.
     pub(crate) fn suspending(&mut self) {
         self.suspended = true;
+        // Maintenance mode withholds nothing from the installation that follows.
+        if self.awaits_end_of_maintenance() {
+            self.await_settings();
+        }
     }
 
     pub(crate) fn suspended(&mut self) {

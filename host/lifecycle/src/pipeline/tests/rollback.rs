@@ -295,28 +295,10 @@ fn a_new_process_does_not_carry_out_an_automatic_rollback_that_was_refused() {
 #[test]
 fn a_new_process_carries_out_only_another_rollback_of_a_module_than_the_refused_one() {
     let run = |input: ApplicationInput| {
-        let app = App::new(ApplicationId::module("modules", "dns").unwrap());
-        let mut world = World { app, released: Some(released("d1", false)), ..World::new() };
-        let turn = Turn { ticket: Ticket(0), order: Order::Run(Default::default()), failures: 0 };
-        let mut events = std::collections::VecDeque::from([
-            Event::Input(input.into()),
-            Event::Requirements(Vec::new()),
-            Event::Turn(Some(turn)),
-        ]);
-        let mut has_rolled_back = false;
-        while let Some(event) = events.pop_front() {
-            let (app, effects) = step(world.app.clone(), event, world.now);
-            world.app = app;
-            for effect in effects {
-                let Effect::Perform { ticket, work: effect, .. } = effect else { continue };
-                has_rolled_back |= word(&effect) == "Rollback";
-                let answer = match effect {
-                    Work::SetWebhooks { registered } => Answer::Registered(registered),
-                    effect => world.answer_of(&effect),
-                };
-                events.push_back(Event::Answered(ticket, answer));
-            }
-        }
+        let mut world = module();
+        let events =
+            [Event::Input(input.into()), Event::Requirements(Vec::new()), turn(Order::Run(Default::default()))];
+        let has_rolled_back = world.play_module(events).iter().any(|it| it == "Rollback");
         (world.app, has_rolled_back)
     };
     let (refused, has_rolled_back) = run(input_of("1.0.0").with_rollback(1).in_maintenance());
