@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::standalone::run;
 use super::upgrade::{Mode, ReleaseFixture, in_both_modes};
 use super::write;
+use crate::support::condition;
 
 const LOGIN: (&str, &str) = (
     "templates/login.yaml",
@@ -115,6 +116,11 @@ async fn a_rollback_on_failure_stops_at_a_written_password(mode: Mode) {
     let shown = fixture.upgrade("--set password=the-second-one,fails=post-upgrade --rollback-on-failure", 1).await;
     assert!(shown.contains("RollbackUndoesRotation") && shown.contains("to keep the current"), "{shown}");
     assert_eq!(password(&fixture).await, "the-second-one");
+    if mode == Mode::Operator {
+        // No rollback is left for the operator to request, which would outdate the plan of the next command.
+        let application = fixture.env.object("deckhouse.io/v1alpha1", "Application", "web").await;
+        assert_eq!(condition(&application, "RequestsAccepted"), "False/RollbackUndoesRotation");
+    }
     fixture.upgrade("--set password=the-second-one", 0).await;
 }
 

@@ -238,14 +238,15 @@ async fn restore(
         return Ok(format!("{NO_TARGET}; the Application stays, and the operator retries by itself"));
     }
     if let Some(revision) = target.filter(|_| applied.is_some()) {
-        // The operator would refuse the rollback too, and then apply the earlier spec with its passwords.
-        match ask_if_allowed(session, session.cluster.release_history(&earlier.id)).await? {
-            Some(history) => {
-                let check =
-                    async { Ok(Box::pin(check_automatic_rollback(&session.cluster, &history, revision)).await?) };
-                session.within(check).await?;
-            }
-            None => applied = None,
+        // After refusing the rollback, the operator would apply the earlier spec with its passwords. The rollback is requested all
+        // the same, or the operator would request it during the next command.
+        let history = ask_if_allowed(session, session.cluster.release_history(&earlier.id)).await?;
+        let check = async {
+            let Some(history) = history else { return Ok(false) };
+            Ok(Box::pin(check_automatic_rollback(&session.cluster, &history, revision)).await.is_ok())
+        };
+        if !session.within(check).await? {
+            applied = None;
         }
     }
     let extent = if applied.is_some() { UndoExtent::Spec } else { UndoExtent::Objects };
